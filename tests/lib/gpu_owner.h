@@ -21,6 +21,7 @@ struct gpu_owner {
     struct yield_party parties[SERVICES];
     uint32_t places, others; /* of the GPU, and those that other users get first */
     bool busy[SERVICES];     /* requests keep coming */
+    bool promised[SERVICES]; /* a place is kept for its waiting replica */
     uint64_t last_id;        /* of all their jobs */
     int64_t waiting_us[SERVICES], longest_wait_us, served_us[SERVICES];
 };
@@ -49,17 +50,21 @@ static inline uint32_t kept_by(const struct world *w)
 static inline bool has_room(const struct yield_group *g, size_t wanted)
 {
     const struct gpu_owner *o = g->arg;
-    const struct replica *own = controller_first_waiting(&o->worlds[wanted].state);
     uint32_t used = o->others;
     for (size_t i = 0; i < SERVICES; i++) {
         const struct controller_state *s = &o->worlds[i].state;
         const struct replica *r = controller_first_waiting(s);
         if (r)
-            used += r->job_id < own->job_id;
+            used += i != wanted && o->promised[i];
         else if (!g->parties[i].yields && s->sleep != SLEEP_ASLEEP)
             used += kept_by(&o->worlds[i]);
     }
     return used < o->places;
+}
+
+static inline void keep_room(const struct yield_group *g, size_t wanted)
+{
+    ((struct gpu_owner *)g->arg)->promised[wanted] = true;
 }
 
 /* Requests end within a tick, so none is open once the links are gone. */
@@ -79,12 +84,14 @@ static inline void run_endpoint(struct gpu_owner *o, size_t i)
 
 static inline void tick(struct gpu_owner *o)
 {
-    struct yield_group g = { o->parties, SERVICES, has_room, o };
+    struct yield_group g = { o->parties, SERVICES, has_room, o, keep_room };
     for (size_t i = 0; i < SERVICES; i++) {
         struct world *w = &o->worlds[i];
         uint32_t taken = o->others;
         for (size_t k = 0; k < SERVICES; k++)
             taken += k == i ? 0 : held_by(&o->worlds[k]);
+        for (size_t k = 0; k < SERVICES && taken + held_by(w) < o->places; k++)
+            taken += k != i && o->promised[k] && !held_by(&o->worlds[k]);
         w->taken[0] = taken;
         w->goal.yield = o->parties[i].yields;
         w->goal.holds_back = o->parties[i].holds_back;
@@ -96,6 +103,8 @@ static inline void tick(struct gpu_owner *o)
         o->parties[i].goal = w->goal;
     }
     assert_true(yield_choose(&g, o->worlds[0].now_us) > o->worlds[0].now_us);
+    for (size_t i = 0; i < SERVICES; i++)
+        o->promised[i] = o->parties[i].has_turn;
 }
 
 static inline void run(struct gpu_owner *o, int64_t us)

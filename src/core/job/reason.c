@@ -151,7 +151,7 @@ static const struct {
     [REASON_IDLE_WARNING] = { "idle_warning", LENGTH | TEXT | UNTIL | NAME },
     [REASON_OVERTIME_WARNING] = { "overtime_warning", NAME | COUNT | TEXT | UNTIL },
     [REASON_OVERTIME] = { "overtime", NAME | COUNT | TEXT | JOB | USER },
-    [REASON_CANCELLED] = { "cancelled", USER },
+    [REASON_CANCELLED] = { "cancelled", USER | TEXT },
     [REASON_REQUEUED] = { "requeued", USER },
     [REASON_PREEMPTED] = { "preempted", JOB | USER | TEXT },
     [REASON_RETRIED] = { "retried", COUNT | MAX },

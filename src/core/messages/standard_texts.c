@@ -207,6 +207,7 @@ static const char *const reasons[REASON_CODES] = {
               "its CPUs or RAM}{name=reserved?had reserved its GPU}",
 
     /* Why a job ended or was requeued. */
+    [REASON_CANCELLED] = "cancelled{user? by {user}{text? {text}}}",
     [REASON_RETRIED] = "{max?retry {count} of {max}|retried}",
     [REASON_RETRIED_LATER] = "retrying every minute",
     [REASON_START_FAILED] = "{text}{until?; next try at {until:time}}",

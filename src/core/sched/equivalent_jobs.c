@@ -159,7 +159,7 @@ void job_group_drop(struct sched *s, struct job_group *sh)
     while (*at != sh)
         at = &(*at)->next;
     *at = sh->next;
-    sh->leaf->next_groups -= sh->next_wall_us != 0;
+    sh->leaf->next_groups -= (uint32_t)(sh->next_wall_us != 0) + sh->next_in_line;
     query_drop(s, sh->query);
     free(sh->counters);
     free(sh);

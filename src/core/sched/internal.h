@@ -126,7 +126,8 @@ struct job_group {
     uint32_t nice;        /* of all its jobs, like the next two */
     int64_t next_wall_us; /* 0 where it has no effect */
     bool next_of_all;
-    uid_t uid; /* the owner of its jobs; -1: it has had those of several users */
+    bool next_in_line; /* see replica_hints */
+    uid_t uid;         /* the owner of its jobs; -1: it has had those of several users */
     struct fairshare_leaf *leaf;
     struct limit_counter **counters; /* see limit_counter.h */
     struct node_share node;          /* the CPUs and RAM that each job requests */
@@ -138,10 +139,20 @@ struct job_group {
     uint32_t slot;                   /* index in query->waiting */
 };
 
-/* Higher goes first: the tier, but a job that was put first of all is above every tier. */
+static inline uint64_t tier_precedence(uint32_t tier)
+{
+    return (uint64_t)tier << 1;
+}
+
+/*
+ * Higher goes first: the tier, and within it a replica that is next in line. A job that was put
+ * first of all is above every tier.
+ */
 static inline uint64_t job_group_precedence(const struct job_group *sh)
 {
-    return sh->next_of_all ? (uint64_t)UINT32_MAX + (uint64_t)sh->next_wall_us : sh->tier;
+    if (sh->next_of_all)
+        return tier_precedence(UINT32_MAX) + 1 + (uint64_t)sh->next_wall_us;
+    return tier_precedence(sh->tier) + sh->next_in_line;
 }
 
 /*
@@ -169,7 +180,7 @@ struct fairshare_leaf {
     double due;           /* its fair fraction of all GPUs; set by update_holdings (preempt.c) */
     struct service_levels levels; /* set by update_holdings (preempt.c) */
     uint32_t running, pending;    /* `pending` includes held jobs */
-    uint32_t next_groups;         /* its groups with a next_wall_us */
+    uint32_t next_groups;         /* its groups with a next_wall_us, or next in line */
     struct job_group *groups;
     struct entry *first; /* first over all its groups; NULL: no pending job that is not held */
     uint64_t line;       /* heap_serial of the heap that contains it */

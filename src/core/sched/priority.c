@@ -243,7 +243,7 @@ static struct priority_key upper_bound(const struct sched *s, const struct fairs
                                        uint32_t tier)
 {
     const struct sched_priority_weights *o = &s->policy.order;
-    struct priority_key st = { .precedence = l->next_groups ? UINT64_MAX : tier };
+    struct priority_key st = { .precedence = l->next_groups ? UINT64_MAX : tier_precedence(tier) };
     st.points = o->share * s->tree[l->node].factor + (o->age > 0 ? o->age : 0) +
                 (o->size > 0 ? o->size : 0);
     bool any_job = l->account->inside == ACCOUNT_POLICY_LAS || fairshare_leaf_shortest_first(s, l);

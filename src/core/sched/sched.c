@@ -68,6 +68,7 @@ void sched_free(struct sched *s)
     reservations_done(&s->timed_reservations);
     time_windows_done(&s->windows);
     free(s->services.schedules);
+    kept_places_done(&s->services);
     free(s->reservation.gpus);
     free(s->reservation.ordinals);
     free(s->bans);
@@ -166,6 +167,8 @@ static void count_replica(struct sched *s, const struct entry *e, bool running)
     if (!r)
         return;
     r->moving = false;
+    if (running)
+        kept_places_fill(s, e);
     s->services.running = running ? s->services.running + 1 : s->services.running - 1;
     on_replicas_changed(s);
     reservation_note_freed(s, NULL, 0);

@@ -64,7 +64,7 @@
  * A request by size is scheduled by its smallest fit, but may get more when it starts; see
  * larger_allocation.h.
  *
- * Time windows keep resources for maintenance, scheduled replicas or bookings, ahead of all
+ * Time windows keep resources for maintenance, services or bookings, ahead of all
  * reservations (windows/time_window.h). services/sched_services.h and bookings/sched_bookings.h have
  * the rules for the jobs of services and of bookings.
  *

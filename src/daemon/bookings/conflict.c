@@ -7,7 +7,6 @@
 #include "base/macros.h"
 #include "core/messages/reason.h"
 #include "core/messages/timestamp.h"
-#include "core/sched/services/sched_services.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/maintenance/windows.h"
@@ -137,9 +136,6 @@ int booking_refuse_conflict(struct daemon *d, const struct booking *b, struct no
         format_date(&t, next_us, now);
     booking_add_obstacles(&t, d, b, now);
     err_set(e, -EBUSY, "%s", t.buf);
-    d->schedule |= sched_recall_gpu(d->sched, gpus_cached_inventory(d), &b->request,
-                                    &(struct place_rules){ .bans = NULL },
-                                    now.boot_us + MAX_OF(b->from_wall_us - now.wall_us, 0), e);
     return -EBUSY;
 }
 

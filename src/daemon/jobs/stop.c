@@ -348,9 +348,17 @@ static bool may_run_again(const struct job *j)
 bool job_cancel(struct job *j, enum stop_rule rule, const char *who, struct err *e)
 {
     struct stop s = command_of(j, rule, who);
+    return job_cancel_for(j, &s, who, "", e);
+}
+
+bool job_cancel_for(struct job *j, const struct stop *stop, const char *who, const char *purpose,
+                    struct err *e)
+{
+    struct stop s = *stop;
     struct reason why = { .count = 0 };
     bool done = true;
     name_requester(&why, REASON_CANCELLED, who);
+    text_fit(why.clauses[0].text, sizeof why.clauses[0].text, purpose);
     if (j->state == JOB_PENDING) {
         j->verdict = JOB_CANCELLED;
         done = job_transition(j, JOB_EV_DROP, &why);

@@ -30,6 +30,9 @@ int job_stop(struct job *j, const struct stop *s, const struct reason *why, stru
 
 /* Ends a job in any live state, for good. `who` is shown as "cancelled by WHO". */
 bool job_cancel(struct job *j, enum stop_rule rule, const char *who, struct err *e);
+/* The same, with the words that follow WHO, such as "to make room for service chat". */
+bool job_cancel_for(struct job *j, const struct stop *stop, const char *who, const char *purpose,
+                    struct err *e);
 
 /* `divvy requeue`. For a preempted job that is to run again anyway, this ends its grace period. */
 int job_requeue(struct job *j, const char *who, struct err *e);

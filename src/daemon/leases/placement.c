@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "core/sched/services/sched_services.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/reconfig/blockers.h"
 #include "daemon/leases/internal.h"
@@ -339,9 +338,6 @@ static int find_place(struct daemon *d, const struct lease_request *o, bool besi
     leases_add_reservations(d, &o->key, inv, kept);
     for (;;) { /* terminates: each pass blocks one more GPU */
         r = place_once(d, inv, &a, ret_place, ret_plan, e);
-        if (r == -EBUSY && a.queue)
-            d->schedule |=
-                sched_recall_gpu(d->sched, inv, &a.request, &a.rules, inv->now.boot_us, e);
         if (r < 0)
             return r;
         if (!blockers_check_plan(d, ret_plan))

@@ -1,4 +1,4 @@
-/* Submission, hand-over and probing of the jobs of services. */
+/* Submission, places and probing of the jobs of services. */
 #include "daemon/queue/replica_jobs.h"
 
 #include <errno.h>
@@ -11,7 +11,6 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/maintenance/windows.h"
 #include "daemon/queue/queue.h"
-#include "daemon/reconfig/blockers.h"
 #include "daemon/users/users.h"
 
 static const struct replica_hints no_hints = { .lead_us = 0 };
@@ -76,23 +75,6 @@ static const struct inventory *update_scheduler(struct daemon *d, struct now now
     return inv;
 }
 
-bool replica_hand_over(struct job *j, const struct placement *released)
-{
-    struct daemon *d = j->daemon;
-    struct now now = clock_now();
-    struct sched_decision start;
-    if (!released->count || jobs_pause_reason(d) ||
-        !sched_hand_over(d->sched, update_scheduler(d, now), j->id, replica_gpu_set(released), now,
-                         &start))
-        return false;
-    bool blocked = blockers_check_plan(d, &start.plan);
-    if (blocked)
-        gpus_changed(d);
-    bool started = !blocked && jobs_start(d, &start);
-    sched_decision_done(&start);
-    return started;
-}
-
 static struct sched_job template_of(struct daemon *d, const struct job_attrs *f)
 {
     const struct job j = { .facts = *f, .daemon = d };
@@ -114,6 +96,21 @@ void replica_probe(struct daemon *d, const struct job_attrs *f, const struct rep
     ret->now = x.why == WHY_NEXT;
     ret->expected_wall_us = reason_timestamp(x.expected_boot_us, now);
     ret->why = x.reason;
+}
+
+void replica_keep_places(struct daemon *d, const struct job_attrs *f,
+                         const struct kept_place *places, size_t count)
+{
+    struct sched_job job = template_of(d, f);
+    if (sched_keep_places(d->sched, gpus_current_inventory(d), &job, places, count, clock_now()))
+        d->schedule = true;
+}
+
+uint32_t replica_limit_idles_gpu(struct daemon *d, const struct job_attrs *f,
+                                 const struct replica_hints *hints)
+{
+    struct sched_job job = template_of(d, f);
+    return sched_limit_idles_gpu(d->sched, gpus_current_inventory(d), &job, hints, clock_now());
 }
 
 enum room replica_forecast_room(struct daemon *d, const struct job_attrs *f, uint64_t id,

@@ -12,6 +12,7 @@
 #define DIVVY_DAEMON_QUEUE_REPLICA_JOBS_H
 
 #include "core/job/reason.h"
+#include "core/sched/services/kept_places.h"
 #include "core/sched/services/replica_room.h"
 
 struct api_caller;
@@ -31,12 +32,16 @@ int replica_submit(struct daemon *d, const struct job_submitter *by, const struc
 /* Hints are not saved: set them again after the jobs were loaded. Cheap if nothing changes. */
 void replica_set_hints(struct job *j, const struct replica_hints *hints);
 
-/*
- * Starts a pending replica ahead of the queue, on the GPUs that its predecessor has just released.
- * Call it before jobs_schedule. Returns false if it does not fit there, or a limit forbids it; it
- * then waits like any job.
- */
-bool replica_hand_over(struct job *j, const struct placement *released);
+/* sched_keep_places for the service of `f` (as for replica_probe). Cheap if nothing changes. */
+void replica_keep_places(struct daemon *d, const struct job_attrs *f,
+                         const struct kept_place *places, size_t count);
+/* False while a fault, maintenance, its pool, a layout or its mode keeps a replica from there. */
+bool replica_may_return(struct daemon *d, const struct placement *p, int64_t lead_us);
+/* True if the placement is on the excess GPU (replica_placement.h). */
+bool replica_is_beyond_limit(const struct daemon *d, const struct placement *p);
+/* sched_limit_idles_gpu for a job like `f`. */
+uint32_t replica_limit_idles_gpu(struct daemon *d, const struct job_attrs *f,
+                                 const struct replica_hints *hints);
 
 struct replica_room {
     bool now;                 /* it would start at once */
@@ -68,7 +73,7 @@ void replica_reserve_placements(struct daemon *d, const struct job_attrs *f,
 enum replica_move {
     REPLICA_STAYS = 0,
     REPLICA_SHOULD_MOVE, /* replace it if there is room elsewhere; otherwise it may stay */
-    REPLICA_RECALLED,    /* it must leave a borrowed GPU, but its requests may take longer */
+    REPLICA_OVER_LIMIT,  /* it must leave the excess GPU, but its requests may take longer */
     REPLICA_MUST_LEAVE,  /* drain and stop it even if there is no room */
 };
 

@@ -1,4 +1,4 @@
-/* Whether faults, maintenance, a layout or a job need the GPU of a replica. */
+/* Whether faults, maintenance, a layout or a job need the GPU of a replica, or its place. */
 #include "daemon/queue/replica_jobs.h"
 
 #include <stdarg.h>
@@ -113,20 +113,57 @@ static struct replica_notice check_job(const struct job *j, bool windows, int64_
 struct replica_notice replica_check_gpu(const struct job *j, int64_t lead_us, int64_t drain_us)
 {
     struct replica_notice n = check_job(j, true, lead_us, drain_us);
-    if (sched_replica_is_recalled(j->daemon->sched, gpus_current_inventory(j->daemon), j->id))
-        note(&n, REPLICA_RECALLED, "the GPU that it had borrowed is needed");
+    if (j->attempt &&
+        sched_replica_excess(j->daemon->sched, &j->attempt->place) == REPLICA_IN_THE_WAY)
+        note(&n, REPLICA_OVER_LIMIT, "a waiting job needs its GPU, which is beyond services.gpus");
     return n;
+}
+
+bool replica_is_beyond_limit(const struct daemon *d, const struct placement *p)
+{
+    return sched_replica_excess(d->sched, p) != REPLICA_WITHIN_LIMIT;
+}
+
+static bool has_slice_like(const struct inventory_gpu *c, const struct placement_item *item)
+{
+    for (size_t i = 0; i < c->gpu.slice_count; i++)
+        if (c->gpu.slices[i].start == item->start &&
+            c->gpu.slices[i].profile_id == item->profile_id)
+            return true;
+    return false;
+}
+
+static bool mode_offers(const struct inventory_gpu *c, const struct placement_item *item)
+{
+    if (item->kind == ALLOCATION_SHARE)
+        return c->mode == MODE_SHARED;
+    if (item->kind == ALLOCATION_GPU)
+        return c->mode != MODE_SLICES && !(c->has_layout && c->gpu.mig_now);
+    return has_slice_like(c, item) || (gpu_mode_allows_slices(c->mode) && !c->has_layout);
+}
+
+bool replica_may_return(struct daemon *d, const struct placement *p, int64_t lead_us)
+{
+    struct replica_notice n = { .recheck_wall_us = INT64_MAX };
+    const struct inventory *inv = gpus_current_inventory(d);
+    for (const struct placement_item *item = p->items; item < p->items + p->count; item++) {
+        const struct inventory_gpu *c = inventory_gpu_by_uuid(inv, item->gpu_uuid);
+        if (!c || c->gpu.ordinal != item->ordinal || !mode_offers(c, item))
+            return false;
+        check_allocation(&n, d, c, item);
+        check_window(&n, d, c, lead_us, 0);
+    }
+    return n.move == REPLICA_STAYS;
 }
 
 /* The scheduler knows the planned maintenance itself. */
 void replica_mark_moves(struct daemon *d)
 {
-    if (d->config.soft_defaults && sched_review_waiting_jobs(d->sched, clock_now().boot_us))
-        d->schedule = true;
     for (size_t i = 0; sched_running_replicas(d->sched) && i < jobs_active_count(d); i++) {
         const struct job *j = jobs_active(d, i);
         if (job_is_replica(&j->facts))
             sched_set_replica_moving(d->sched, j->id,
                                      check_job(j, false, 0, 0).move != REPLICA_STAYS);
     }
+    sched_review_service_limit(d->sched, gpus_current_inventory(d), clock_now());
 }

@@ -46,7 +46,7 @@ void service_announce(const struct service *s, const char *change, const char *m
     emit(s, change, NULL, message);
 }
 
-static const char *cause_text(const struct replica *r)
+const char *replica_cause_text(enum replica_cause cause)
 {
     static const char *const texts[CAUSE_COUNT] = {
         [CAUSE_NONE] = "it is not needed",
@@ -61,8 +61,13 @@ static const char *cause_text(const struct replica *r)
         [CAUSE_STALLED] = "it is hung, with open requests and an idle GPU",
         [CAUSE_REFUSED] = "its job was refused",
     };
+    return texts[cause];
+}
+
+static const char *cause_text(const struct replica *r)
+{
     bool judged = r->cause == CAUSE_STALLED && text_starts(r->note, REPLICA_SILENT_NOTE);
-    return judged ? "it is hung, and answers no requests" : texts[r->cause];
+    return judged ? "it is hung, and answers no requests" : replica_cause_text(r->cause);
 }
 
 static void describe(struct text *t, const struct replica *r, bool with_note, struct now now)

@@ -49,16 +49,28 @@ static void finish(struct service *s, const struct api_caller *who, const char *
     service_reconcile(s);
 }
 
+static void add_warning(struct text *t, char *take_warning)
+{
+    auto_free char *warning = take_warning;
+    if (warning)
+        text_addf(t, "%s%s", t->len ? "\n" : "", warning);
+}
+
 static int respond(struct daemon *d, const struct route_call *c, struct service *s,
                    const struct err *failed)
 {
     if (failed)
         return commit_defer_error(d, c->req, failed);
+    AUTO(text) struct text warnings = TEXT_INIT;
     /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): success sets the service */
-    auto_free char *warning = s->stopped ? NULL : replica_warn_whole_gpu(s);
+    if (!s->stopped) {
+        add_warning(&warnings, replica_warn_whole_gpu(s));
+        add_warning(&warnings, service_warn_turns(s));
+        add_warning(&warnings, replica_warn_waking(s));
+    }
     json_t *j = service_to_json(s, c->who);
-    if (warning)
-        json_put_text(j, "warning", warning);
+    if (warnings.len)
+        json_put_text(j, "warning", warnings.buf);
     return commit_defer_json(d, c->req, j);
 }
 

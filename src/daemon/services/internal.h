@@ -42,11 +42,16 @@ struct replica_runtime {
     struct replica_cpu cpu;
 };
 
-/* The GPUs of a job that has just ended. */
-struct released_placement {
+/* Where a replica was last ready, or is to start. A number has at most one of each kind. */
+struct service_place {
     uint32_t number;
-    struct request request;
-    struct placement place; /* owned */
+    struct placement placement; /* owned */
+    bool promised;              /* another model of the owner is leaving it to this one */
+    int64_t unready_us;         /* since when its replica has not been ready; 0: it is */
+
+    /* Not stored. */
+    int64_t charged_us; /* it stands idle, and is paid for until then; 0: it does not */
+    uint64_t cycles;    /* services.cycles when that began */
 };
 
 /* The identity that a service's jobs are submitted with. */
@@ -87,12 +92,14 @@ struct service {
     char applied_by[SERVICE_USER_SIZE];
     enum service_state shown;
     int64_t shown_wall_us;
+    struct service_place *places;
+    size_t place_count, place_alloc;
 
     struct owner_rights rights;
     struct replica_runtime **runtimes;
     size_t runtime_count, runtime_alloc;
-    struct released_placement *released; /* empty outside service_reconcile */
-    size_t released_count, released_alloc;
+    bool places_changed;   /* since they were stored */
+    bool places_published; /* the scheduler was last given some */
     struct replica_count count;
     int64_t counted_wall_us; /* when `count` was computed; 0: it has to be */
     uint32_t kept_replicas;  /* as last passed to replica_reserve_placements */
@@ -151,7 +158,7 @@ void service_reconcile(struct service *s);
 int services_read_all(struct daemon *d, struct err *e);
 /* Each requires an open transaction. A failure aborts it, so the state is loaded again. */
 void service_save(const struct service *s);
-void service_save_state(const struct service *s);
+void service_save_state(struct service *s);
 
 /* ---- owner_rights.c ---- */
 
@@ -190,8 +197,8 @@ struct job_attrs replica_attrs(const struct service *s, const struct service_spe
                                uint32_t number);
 /* NULL unless a small request can only get whole GPUs, which a mode could share. The caller frees. */
 char *replica_warn_whole_gpu(const struct service *s);
-/* True once it has failed so often that another GPU is tried. */
-bool replica_avoids_last_gpu(const struct replica *r);
+/* NULL unless it sleeps, and may then have to wait for a job. The caller frees. */
+char *replica_warn_waking(const struct service *s);
 /* `r` may be NULL, for a further replica. */
 struct replica_hints replica_hints_for(const struct service *s, const struct replica *r);
 
@@ -199,8 +206,24 @@ struct replica_hints replica_hints_for(const struct service *s, const struct rep
 
 /* Performs and records the step. Requires an open transaction. */
 void service_perform(struct service *s, struct service_step *step, struct now now);
-/* After the steps: starts pending replicas where their predecessors have just ended. */
-void service_hand_over(struct service *s);
+
+/* ---- places.c ---- */
+
+void service_places_done(struct service *s);
+/* The placement of its job, or NULL. */
+const struct placement *replica_held_placement(const struct service *s, const struct replica *r);
+/* Before the steps: notes where its ready replicas are. */
+void service_note_places(struct service *s);
+/* After the steps: ends or moves places, charges for the idle ones, and has them kept free. */
+void service_keep_places(struct service *s, struct now now);
+/* Keeps a placement that other models are leaving to that replica. An empty one ends that. */
+void service_promise_place(struct service *s, uint32_t number, const struct placement *placement);
+/* NULL: there is none. */
+const struct service_place *service_promised_place(const struct service *s);
+/* True if a place waits for this replica, even if it has to yield at present. */
+bool service_keeps_place_for(const struct service *s, const struct replica *r);
+/* When the idle place of this replica lapses; 0: none is kept free. */
+int64_t service_place_kept_until_us(const struct service *s, const struct replica *r);
 
 /* ---- outlook.c ---- */
 
@@ -213,14 +236,12 @@ void service_check_successors(struct service *s);
 
 /* ---- yielding.c ---- */
 
-struct wake_room {
-    enum room room;
-    uint64_t rival; /* the job because of which no service yields; 0: none */
-};
-/* Forecasts the start of its first replica, if its owner's other services yield where that helps. */
-struct wake_room service_room_to_wake(struct service *s);
-/* Adds to a reason for waiting why no service yields, if that is so. */
-void wake_room_explain(const struct wake_room *w, struct text *t);
+/* Forecasts the start of its first replica, if its owner's other services yield. */
+enum room service_room_to_wake(struct service *s);
+/* The service of the same owner for which room is being made; NULL: none is known. */
+const struct service *service_yields_to(const struct service *s);
+/* NULL unless services.gpus makes it take turns with other models beside an idle GPU. The caller frees. */
+char *service_warn_turns(const struct service *s);
 /* True if a new replica could start once its present ones have ended, and no other job is pending. */
 bool service_has_room_to_restart(struct service *s);
 /* This thread's CPU time, which measures the cost of a forecast also on a busy host. */
@@ -232,6 +253,8 @@ void services_choose_yields(struct daemon *d);
 
 /* "chat.2" or "chat.endpoint". The caller frees. */
 char *replica_name(const char *service, uint32_t number);
+/* Such as "the service is idle". */
+const char *replica_cause_text(enum replica_cause cause);
 /* Tells viewers that its view has changed. */
 void service_mark_changed(const struct service *s);
 /* Logs the step, which has just been recorded, and emits its event. `r` may be NULL. */

@@ -67,27 +67,16 @@ static enum verdict judge_restart(struct service *s, struct text *why)
     return TOO_LATE;
 }
 
-/* Services may yield again once that job has started elsewhere. */
-static bool starts_in_time(struct daemon *d, uint64_t job, struct now now)
-{
-    struct sched_explanation x;
-    sched_explain(d->sched, gpus_current_inventory(d), job, now, &x);
-    return x.expected_boot_us && x.expected_boot_us - now.boot_us <= ENDPOINT_HOLD_US;
-}
-
 static enum verdict judge_wake(struct service *s, struct now now, struct text *why)
 {
     const struct replica *r = controller_first_waiting(&s->state);
-    struct wake_room w = service_room_to_wake(s);
-    if (w.room == ROOM_NOW)
+    enum room room = service_room_to_wake(s);
+    if (room == ROOM_NOW)
         return STARTS;
     int64_t start_us = r ? replica_explain_wait(s, r, why).retry_wall_us : explain_queue(s, why);
-    if (!r)
-        wake_room_explain(&w, why);
     if (start_us)
         return start_us - now.wall_us <= ENDPOINT_HOLD_US ? STARTS : TOO_LATE;
-    return w.room != ROOM_NONE || (w.rival && starts_in_time(s->daemon, w.rival, now)) ? UNKNOWN
-                                                                                       : TOO_LATE;
+    return room == ROOM_NONE ? TOO_LATE : UNKNOWN;
 }
 
 static enum verdict judge(struct service *s, bool loaded, struct now now, struct text *why)

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/parse/json_table.h"
+#include "core/job/job_json.h"
 #include "daemon/store/services/service_rows.h"
 
 static json_t *put_groups(const void *object)
@@ -28,8 +29,12 @@ static int get_groups(json_t *groups, void *object, struct err *e)
 }
 
 JSON_DEFINE_WITH(controller_state)
+JSON_DEFINE_WITH(placement)
+
+#define PLACES_MAX 4096
 
 #define OWNER(member) JSON_AT(struct service_owner, member)
+#define PLACE(member) JSON_AT(struct service_place, member)
 #define SERVICE(member) JSON_AT(struct service, member)
 
 static const struct json_row owner_rows[] = {
@@ -39,6 +44,15 @@ static const struct json_row owner_rows[] = {
     { "groups", .flags = JSON_REQUIRED, .max = STORE_GROUPS_MAX, .put = put_groups,
       .get = get_groups },
     { "operator", OWNER(caller.is_operator) },
+    { NULL },
+};
+
+static const struct json_row place_rows[] = {
+    { "number", PLACE(number), JSON_REQUIRED },
+    { "placement", JSON_STRUCT_AT(struct service_place, placement), JSON_REQUIRED,
+      JSON_WITH(placement) },
+    { "promised", PLACE(promised) },
+    { "unready_us", PLACE(unready_us), JSON_TIME },
     { NULL },
 };
 
@@ -58,6 +72,8 @@ static const struct json_row state_rows[] = {
     { "state", SERVICE(shown), JSON_TOLERANT, JSON_NAMED_BY(service_state_name, SERVICE_UNKNOWN),
       .unset = SERVICE_UNKNOWN, .other = SERVICE_UNKNOWN },
     { "state_wall_us", SERVICE(shown_wall_us), JSON_TIME },
+    { "places", JSON_GROWING_AT(struct service, places, place_count, place_alloc),
+      .max = PLACES_MAX, .rows = place_rows },
     { NULL },
 };
 
@@ -82,10 +98,11 @@ void service_save(const struct service *s)
         log_line(LOG_ERROR, "service %s: %s", s->spec.name, e.text);
 }
 
-void service_save_state(const struct service *s)
+void service_save_state(struct service *s)
 {
     struct err e = ERR_INIT;
     auto_json json_t *state = state_to_json(s);
+    s->places_changed = false;
     if (store_set_service_state(s->daemon->store, s->spec.name, state, &e) < 0)
         log_line(LOG_ERROR, "service %s: %s", s->spec.name, e.text);
 }
@@ -99,9 +116,13 @@ static int read_state(json_t *json, struct service *s, struct err *e)
     const char *boot_id = fields_text(&f, "boot_id", FIELD_REQUIRED, BOOT_ID_SIZE);
     json_table_get(&f, state_rows, FIELDS_LENIENT, s);
     int r = fields_close(&f, FIELDS_LENIENT);
-    if (r == 0)
-        controller_recover(&s->state, !text_same(boot_id, clock_boot_id()), clock_now().boot_us);
-    return r;
+    if (r < 0)
+        return r;
+    bool rebooted = !text_same(boot_id, clock_boot_id());
+    controller_recover(&s->state, rebooted, clock_now().boot_us);
+    for (size_t i = 0; rebooted && i < s->place_count; i++)
+        s->places[i].unready_us = 0; /* its time begins again */
+    return 0;
 }
 
 static int read_service(const struct service_row *row, void *arg, struct err *e)

@@ -147,9 +147,23 @@ char *replica_warn_whole_gpu(const struct service *s)
                     whole->gpu.ordinal);
 }
 
-bool replica_avoids_last_gpu(const struct replica *r)
+char *replica_warn_waking(const struct service *s)
 {
-    return r->failures >= AVOID_GPU_FAILURES;
+    const struct qos *qos = divvyd_config_qos(&s->daemon->config, s->qos);
+    if (!s->spec.sleep_after_us || s->spec.job.request.kind == REQUEST_NOTHING)
+        return NULL;
+    if (qos && qos->preempts && qos->preempts[0])
+        return NULL;
+    return text_dup("jobs may take its GPU while it sleeps. It is then next in line, but waking "
+                    "can wait until a running job ends");
+}
+
+static bool is_first(const struct service *s, const struct replica *r)
+{
+    const struct replica *first = controller_first_waiting(&s->state);
+    if (r)
+        return first && first->serial == r->serial;
+    return first || s->state.sleep == SLEEP_ASLEEP;
 }
 
 struct replica_hints replica_hints_for(const struct service *s, const struct replica *r)
@@ -157,9 +171,11 @@ struct replica_hints replica_hints_for(const struct service *s, const struct rep
     struct replica_hints h = { .lead_us = service_lead_us(s) + s->spec.drain_us,
                                .no_spread = !s->spec.spread,
                                .lowest_tier = r && r->failures >= LOWEST_TIER_FAILURES };
-    h.may_borrow = s->daemon->config.soft_defaults && service_goal(s).may_yield;
+    h.first = is_first(s, r);
+    h.next_in_line = (h.first && s->state.proven_version) || (r && service_keeps_place_for(s, r));
+    h.takes_turns = service_goal(s).may_yield;
     if (r && r->last_gpu)
-        *(replica_avoids_last_gpu(r) ? &h.avoid_gpus : &h.prefer_gpus) =
+        *(r->failures >= AVOID_GPU_FAILURES ? &h.avoid_gpus : &h.prefer_gpus) =
             replica_gpu_bit(r->last_gpu - 1);
     return h;
 }

@@ -21,7 +21,7 @@ static void service_free(struct service *s)
     controller_state_done(&s->state);
     service_prune_runtimes(s);
     free(s->runtimes);
-    free(s->released);
+    service_places_done(s);
     service_spec_done(&s->spec);
     if (s->previous)
         service_spec_done(s->previous);
@@ -170,8 +170,10 @@ void service_reconcile(struct service *s)
         service_follow_outlook(s, now);
     if (!can_decide(d))
         return;
+    service_note_places(s);
     bool changed = perform_steps(s, now);
-    service_hand_over(s);
+    service_keep_places(s, now);
+    changed |= s->places_changed;
     set_hints(s);
     reserve_placements(s, now.wall_us);
     enum service_state shown = service_shown_state(s);

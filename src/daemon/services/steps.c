@@ -89,17 +89,43 @@ static struct replica *start(struct service *s, struct service_step *step, struc
 
 /* ---- stopping ---- */
 
-static void cancel(struct service *s, const struct replica *r, const char *note)
+/* Completes "cancelled by its service". Returns the waiting job that the stop serves, or 0. */
+static uint64_t describe_purpose(struct service *s, const struct replica *r,
+                                 enum replica_cause cause, struct text *t)
 {
+    const struct service *other = cause == CAUSE_YIELD ? service_yields_to(s) : NULL;
+    const struct replica *waiting = other ? controller_first_waiting(&other->state) : NULL;
+    const char *moves = replica_runtime(s, r)->moves;
+    if (other)
+        text_addf(t, "to make room for service %s", other->spec.name);
+    else if (cause == CAUSE_MOVE && moves[0])
+        text_addf(t, "because %s", moves);
+    else if (cause == CAUSE_STALLED)
+        text_add(t, "because it is hung");
+    else if (cause == CAUSE_SCALE && s->stopped)
+        text_addf(t, "because %s was %s", s->spec.name, s->removing ? "removed" : "stopped");
+    else
+        text_addf(t, "because %s", replica_cause_text(cause));
+    return waiting ? waiting->job_id : 0;
+}
+
+static void cancel(struct service *s, const struct replica *r, enum replica_cause cause,
+                   const char *note)
+{
+    AUTO(text) struct text purpose = TEXT_INIT;
     struct err e = ERR_INIT;
     struct job *j = replica_live_job(s, r);
-    if (j && note && j->state == JOB_RUNNING)
+    if (!j)
+        return;
+    if (note && j->state == JOB_RUNNING)
         attempt_note(j, note);
-    if (j && !job_cancel(j, STOP_SERVICE, "its service", &e) && e.code != -EALREADY)
+    struct stop stop = stop_by_rule(STOP_SERVICE);
+    stop.for_job = describe_purpose(s, r, cause ? cause : r->cause, &purpose);
+    if (!job_cancel_for(j, &stop, "its service", purpose.buf, &e) && e.code != -EALREADY)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
-static void stop(struct service *s, const struct replica *r)
+static void stop(struct service *s, const struct replica *r, enum replica_cause cause)
 {
     AUTO(text) struct text note = TEXT_INIT;
     if (r->state == REPLICA_DRAINING && r->seen.open && r->seen.job == REPLICA_JOB_RUNNING) {
@@ -109,7 +135,7 @@ static void stop(struct service *s, const struct replica *r)
                   r->seen.open == 1 ? "" : "s");
         log_line(LOG_WARN, "service %s: replica %u: %s", s->spec.name, r->number, note.buf);
     }
-    cancel(s, r, note.len ? note.buf : NULL);
+    cancel(s, r, cause, note.len ? note.buf : NULL);
 }
 
 static void describe_failure(struct service *s, const struct replica *r, enum replica_cause cause,
@@ -143,11 +169,11 @@ static void fail(struct service *s, struct replica *r, enum replica_cause cause)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (r->state == REPLICA_STOPPING) { /* its job was requeued */
-        cancel(s, r, NULL);
+        cancel(s, r, cause, NULL);
         return;
     }
     describe_failure(s, r, cause, &t);
-    cancel(s, r, t.len ? t.buf : NULL);
+    cancel(s, r, cause, t.len ? t.buf : NULL);
     if (t.len)
         add_log_lines(&t, &replica_runtime(s, r)->status);
     set_note(r, t.buf);
@@ -157,8 +183,7 @@ static void fail(struct service *s, struct replica *r, enum replica_cause cause)
 /* ---- ended jobs ---- */
 
 struct job_end {
-    struct placement place;
-    struct request request;
+    uint32_t gpu; /* 1 + the ordinal of its first GPU; 0: it had none */
     struct reason why;
     struct job_exit exit;
     enum job_state state;
@@ -169,8 +194,7 @@ static int take_end(const struct job_row *row, void *arg)
 {
     struct job_end *end = arg;
     if (row->last.place.count)
-        placement_copy(&row->last.place, &end->place);
-    end->request = row->request;
+        end->gpu = row->last.place.items[0].ordinal + 1;
     end->exit = row->last.exit;
     end->state = row->state;
     end->mem_bytes = row->needs_mem_bytes ? row->needs_mem_bytes : row->mem_bytes;
@@ -179,7 +203,7 @@ static int take_end(const struct job_row *row, void *arg)
     return 1;
 }
 
-/* The job may have left memory already. The service takes over the placement. */
+/* The job may have left memory already. */
 static void read_end(struct service *s, const struct replica *r, struct job_end *ret)
 {
     struct job_query q = { .id = r->job_id, .limit = 1 };
@@ -187,12 +211,6 @@ static void read_end(struct service *s, const struct replica *r, struct job_end 
     if (r->job_id)
         (void)store_each_job(s->daemon->store, &q, take_end, ret,
                              NULL); /* else it counts as lost */
-    if (!ret->place.count)
-        return;
-    ARRAY_ROOM(s->released, s->released_alloc, s->released_count + 1);
-    s->released[s->released_count++] = (struct released_placement){ .number = r->number,
-                                                                    .request = ret->request,
-                                                                    .place = ret->place };
 }
 
 static bool is_blameless(const struct replica *r, const struct job_end *end)
@@ -233,34 +251,17 @@ static void note_end(struct service *s, struct replica *r, struct now now)
     struct job_end end;
     read_end(s, r, &end);
     r->seen.blameless = is_blameless(r, &end);
-    if (end.place.count)
-        r->last_gpu = end.place.items[0].ordinal + 1;
+    if (end.gpu)
+        r->last_gpu = end.gpu;
     if (r->note[0])
         return;
     describe_end(r, &end, &replica_runtime(s, r)->status, now, &t);
     set_note(r, t.buf);
 }
 
-/* Without this, a waiting batch job would take the slice of a replica that only restarts. */
-void service_hand_over(struct service *s)
-{
-    while (s->released_count) {
-        struct released_placement *old = &s->released[--s->released_count];
-        for (size_t i = 0; i < s->state.count; i++) {
-            struct replica *r = &s->state.replicas[i];
-            struct job *j = r->number == old->number ? replica_live_job(s, r) : NULL;
-            if (j && j->state == JOB_PENDING && !replica_avoids_last_gpu(r) &&
-                request_same(&j->request, &old->request) && replica_hand_over(j, &old->place))
-                break;
-        }
-        placement_done(&old->place);
-    }
-}
-
 void service_perform(struct service *s, struct service_step *step, struct now now)
 {
     struct replica *r = step->replica;
-    struct job_end end;
     switch (step->kind) {
     case STEP_START:
         service_announce_step(s, step, start(s, step, now), now);
@@ -269,18 +270,13 @@ void service_perform(struct service *s, struct service_step *step, struct now no
         s->counted_wall_us = 0; /* it depends on the loading time */
         break;
     case STEP_STOP:
-        stop(s, r);
+        stop(s, r, step->cause);
         break;
     case STEP_FAIL:
         fail(s, r, step->cause);
         break;
     case STEP_BACK_OFF:
         note_end(s, r, now);
-        break;
-    case STEP_FORGET:
-        /* What a service has given up returns to the queue, even if it has woken meanwhile. */
-        if (r->cause != CAUSE_YIELD && r->cause != CAUSE_SLEEP)
-            read_end(s, r, &end);
         break;
     default:
         break;

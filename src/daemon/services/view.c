@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/messages/reason.h"
+#include "core/messages/timestamp.h"
 #include "core/service/controller/yield.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/sharing/borrowing.h"
@@ -87,16 +88,13 @@ struct replica_wait replica_explain_wait(struct service *s, const struct replica
     format_reason_as(ret, &x.reason, WORDING_STANDARD, now);
     /* The estimate knows of neither preemption nor yielding. */
     const struct replica *first = controller_first_waiting(&s->state);
-    if (x.why != WHY_NEXT && first && first->serial == r->serial) {
-        struct wake_room w = service_room_to_wake(s);
-        wake_room_explain(&w, ret);
-        if (w.room == ROOM_NOW) {
-            text_add(ret, yield_needs_request(r) && !s->state.seen.held
-                              ? "; after its failures, other services make room only for a "
-                                "request, or for divvy service restart"
-                              : "; other jobs or services will make room for it");
-            return unknown;
-        }
+    bool is_first = first && first->serial == r->serial;
+    if (x.why != WHY_NEXT && is_first && service_room_to_wake(s) == ROOM_NOW) {
+        text_add(ret, yield_needs_request(r) && !s->state.seen.held
+                          ? "; after its failures, other services make room only for a "
+                            "request, or for divvy service restart"
+                          : "; other jobs or services will make room for it");
+        return unknown;
     }
     int64_t earliest_us = x.why == WHY_LIMIT ? x.limit_frees_us : x.earliest_boot_us;
     if (x.expected_boot_us || earliest_us - now.boot_us <= ENDPOINT_HOLD_US)
@@ -136,6 +134,17 @@ static bool serves_without_gpu(const struct replica_runtime *run, const struct j
     return j->attempt->place.count > 0;
 }
 
+static void add_kept_place(const struct service *s, const struct replica *r, struct now now,
+                           struct text *t)
+{
+    AUTO(text) struct text until = TEXT_INIT;
+    int64_t until_us = service_place_kept_until_us(s, r);
+    if (!until_us)
+        return;
+    format_timestamp(&until, wall_time(until_us, now), now);
+    add_part(t, "its place is kept until ", until.buf);
+}
+
 /* Returns when it is expected to start, or 0. */
 static int64_t explain(struct service *s, const struct replica *r, struct now now, struct text *t)
 {
@@ -144,11 +153,12 @@ static int64_t explain(struct service *s, const struct replica *r, struct now no
         text_add(t, r->note);
         if (r->cause == CAUSE_LOAD_TIMEOUT && s->spec.sleep_after_us && r->retry_us < now.boot_us)
             add_part(t, "", "the next request starts it again");
+        add_kept_place(s, r, now, t);
         return wall_time(r->retry_us, now);
     }
     const struct replica_runtime *run = replica_runtime(s, r);
-    if (r->state == REPLICA_DRAINING && (r->seen.recalled || r->cause == CAUSE_YIELD))
-        text_add(t, r->seen.recalled ? run->moves : "another service needs its place");
+    if (r->state == REPLICA_DRAINING && (r->seen.beyond_limit || r->cause == CAUSE_YIELD))
+        text_add(t, r->seen.beyond_limit ? run->moves : "another service needs its place");
     if (r->state == REPLICA_WAITING)
         start_us = replica_explain_wait(s, r, t).expected_wall_us;
     else if (r->state == REPLICA_LOADING)
@@ -331,6 +341,9 @@ static void view_service(struct service *s, struct service_view *v)
         text_addf(&reason, "no replica can start: %s", s->rights.problem);
     else
         explain_service(s, v, &reason);
+    auto_free char *turns = service_warn_turns(s);
+    if (turns && !(reason.len && strstr(reason.buf, "services.gpus")))
+        add_part(&reason, "", turns);
     text_fit(v->reason, sizeof v->reason, reason.buf);
 }
 

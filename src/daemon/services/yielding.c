@@ -1,15 +1,11 @@
 /* Lets the services of one owner make room for each other (core/service/controller/yield.h). */
 #include "daemon/services/internal.h"
 
-#include <inttypes.h>
-
 #include "core/service/controller/yield.h"
 
 /* A choice that takes longer than this is followed by a pause of so many times its cost. */
 #define CHEAP_US 1000
 #define PAUSE_COST_FACTOR 20
-
-#define SINGLE_TRIES_MAX 4 /* forecasts run for each waiting service in each cycle */
 
 static bool same_owner(const struct service *a, const struct service *b)
 {
@@ -21,6 +17,7 @@ static bool same_owner(const struct service *a, const struct service *b)
 struct job_ids {
     uint64_t *ids;
     size_t count, alloc;
+    bool holds_gpu; /* one of them does */
 };
 
 static void job_ids_done(struct job_ids *list)
@@ -38,6 +35,7 @@ static void add_replicas(struct job_ids *list, const struct service *s, bool all
             continue;
         ARRAY_ROOM(list->ids, list->alloc, list->count + 1);
         list->ids[list->count++] = r->job_id;
+        list->holds_gpu |= replica_held_placement(s, r) != NULL;
     }
 }
 
@@ -61,50 +59,15 @@ static bool will_yield(const struct service *s)
     return yield_is_expected(&s->state, &goal, ENDPOINT_HOLD_US, clock_now().boot_us);
 }
 
-/* With `only`, no other service yields; so none does if that is `s`. */
-static enum room room_after_yield(struct service *s, const struct service *only,
-                                  uint64_t *ret_rival)
+enum room service_room_to_wake(struct service *s)
 {
     AUTO(job_ids) struct job_ids gone = { .ids = NULL };
     for (size_t i = 0; i < services_count(s->daemon); i++) {
         const struct service *other = s->daemon->services->all[i];
         if (same_owner(other, s))
-            add_replicas(&gone, other, other != s && (only ? other == only : will_yield(other)));
+            add_replicas(&gone, other, other != s && will_yield(other));
     }
-    return room_without(s, &gone, (struct room_query){ .ret_rival = ret_rival });
-}
-
-static bool is_blocked_by(const struct service *s, const struct service *other)
-{
-    return other != s && same_owner(other, s) && !controller_first_waiting(&other->state) &&
-           will_yield(other);
-}
-
-/* One may do where all do not, because they would let a larger job start first. */
-struct wake_room service_room_to_wake(struct service *s)
-{
-    uint64_t rival = 0;
-    size_t tries = 0;
-    enum room room = room_after_yield(s, NULL, &rival);
-    for (size_t i = 0; room == ROOM_TAKEN && i < services_count(s->daemon); i++) {
-        const struct service *other = s->daemon->services->all[i];
-        if (is_blocked_by(s, other) && tries++ < SINGLE_TRIES_MAX &&
-            room_after_yield(s, other, NULL) == ROOM_NOW)
-            room = ROOM_NOW;
-    }
-    if (room != ROOM_TAKEN || !tries)
-        return (struct wake_room){ .room = room };
-    room = room_after_yield(s, s, NULL); /* none would yield in vain */
-    return (struct wake_room){ .room = room, .rival = room == ROOM_NOW ? 0 : rival };
-}
-
-void wake_room_explain(const struct wake_room *w, struct text *t)
-{
-    if (w->rival)
-        text_addf(t,
-                  "; no service yields, because job %" PRIu64
-                  " is waiting and would get the room first",
-                  w->rival);
+    return room_without(s, &gone, (struct room_query){ .job = NULL });
 }
 
 bool service_has_room_to_restart(struct service *s)
@@ -116,15 +79,42 @@ bool service_has_room_to_restart(struct service *s)
 
 /* ---- the choice ---- */
 
-static bool has_room(const struct yield_group *g, size_t wanted)
+static struct job_ids list_gone(const struct yield_group *g, size_t wanted)
 {
-    AUTO(job_ids) struct job_ids gone = { .ids = NULL };
+    struct job_ids gone = { .ids = NULL };
     struct service **members = g->arg;
     const struct controller_state *own = g->parties[wanted].state;
     bool reuses_place = controller_is_updating(own) && !own->seen.open;
     for (size_t i = 0; i < g->count; i++)
         add_replicas(&gone, members[i], g->parties[i].yields || (i == wanted && reuses_place));
+    return gone;
+}
+
+static bool has_room(const struct yield_group *g, size_t wanted)
+{
+    AUTO(job_ids) struct job_ids gone = list_gone(g, wanted);
+    struct service **members = g->arg;
     return room_without(members[wanted], &gone, (struct room_query){ .job = NULL }) == ROOM_NOW;
+}
+
+/* Room that no model leaves is the queue's to give. */
+static void keep_room(const struct yield_group *g, size_t wanted)
+{
+    AUTO(job_ids) struct job_ids gone = list_gone(g, wanted);
+    AUTO(placement) struct placement place = { .items = NULL };
+    struct service *s = ((struct service **)g->arg)[wanted];
+    if (!gone.holds_gpu && !service_promised_place(s))
+        return;
+    (void)room_without(s, &gone, (struct room_query){ .ret_place = &place }); /* else it is empty */
+    service_promise_place(s, controller_first_waiting(&s->state)->number, &place);
+}
+
+static void withdraw_promise(struct service *s)
+{
+    const struct service_place *promised = service_promised_place(s);
+    const struct replica *r = controller_first_waiting(&s->state);
+    if (promised && r && r->seen.no_room)
+        service_promise_place(s, promised->number, &(struct placement){ .items = NULL });
 }
 
 /* Chooses among the services of the owner of all[first], which is that owner's first. */
@@ -133,7 +123,9 @@ static int64_t choose_for_owner(struct services *t, size_t first, bool *done, in
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     auto_free struct service **members = mem_new(t->count * sizeof *members);
     auto_free struct yield_party *parties = mem_new(t->count * sizeof *parties);
-    struct yield_group g = { .parties = parties, .has_room = has_room, .arg = members };
+    struct yield_group g = {
+        .parties = parties, .has_room = has_room, .arg = members, .keep_room = keep_room
+    };
     for (size_t i = first; i < t->count; i++) {
         struct service *s = t->all[i];
         if (!same_owner(s, t->all[first]))
@@ -145,6 +137,8 @@ static int64_t choose_for_owner(struct services *t, size_t first, bool *done, in
     int64_t wake_us = yield_choose(&g, now_us);
     for (size_t i = 0; i < g.count; i++) {
         struct service *s = members[i];
+        if (!parties[i].has_turn)
+            withdraw_promise(s);
         bool due = s->yields != parties[i].yields || s->holds_back != parties[i].holds_back;
         for (size_t k = 0; k < s->state.count; k++)
             due = due || (s->state.replicas[k].seen.yields && !parties[i].yields);
@@ -189,4 +183,68 @@ void services_choose_yields(struct daemon *d)
     int64_t cost_us = forecast_clock_us() - begun_us;
     if (cost_us > CHEAP_US)
         t->yield_pause_us = now_us + cost_us * PAUSE_COST_FACTOR;
+}
+
+/* ---- explanations ---- */
+
+static bool promise_overlaps(const struct service *other, const struct service *s)
+{
+    const struct service_place *p = service_promised_place(other);
+    for (size_t i = 0; p && i < s->state.count; i++) {
+        const struct placement *held = replica_held_placement(s, &s->state.replicas[i]);
+        if (held && replica_gpu_set(held) & replica_gpu_set(&p->placement))
+            return true;
+    }
+    return false;
+}
+
+/* A replica that also preempts jobs is promised nothing. */
+const struct service *service_yields_to(const struct service *s)
+{
+    const struct service *waiting = NULL;
+    for (size_t i = 0; i < services_count(s->daemon); i++) {
+        const struct service *other = s->daemon->services->all[i];
+        if (other == s || !same_owner(other, s))
+            continue;
+        if (promise_overlaps(other, s))
+            return other;
+        if (!waiting && controller_first_waiting(&other->state))
+            waiting = other;
+    }
+    return waiting;
+}
+
+static bool has_gpu(const struct service *s)
+{
+    for (size_t i = 0; i < s->state.count; i++)
+        if (replica_held_placement(s, &s->state.replicas[i]))
+            return true;
+    return false;
+}
+
+/* Returns the limit, or 0. */
+static uint32_t limit_between(const struct service *runs, const struct service *waits)
+{
+    if (!service_goal(runs).may_yield || !has_gpu(runs))
+        return 0;
+    if (!service_wanted(waits) || has_gpu(waits))
+        return 0;
+    struct job_attrs attrs = replica_attrs(waits, &waits->spec, 1);
+    struct replica_hints hints = replica_hints_for(waits, NULL);
+    return replica_limit_idles_gpu(waits->daemon, &attrs, &hints);
+}
+
+char *service_warn_turns(const struct service *s)
+{
+    for (size_t i = 0; gpus_have_snapshot(s->daemon) && i < services_count(s->daemon); i++) {
+        const struct service *other = s->daemon->services->all[i];
+        if (other == s || !same_owner(other, s))
+            continue;
+        uint32_t limit = has_gpu(s) ? limit_between(s, other) : limit_between(other, s);
+        if (limit)
+            return text_fmt("it takes turns with %s beside an idle GPU, because services may use "
+                            "only %u GPU%s (services.gpus in divvy.yaml)",
+                            other->spec.name, limit, limit == 1 ? "" : "s");
+    }
+    return NULL;
 }

@@ -184,22 +184,6 @@ def test_a_busy_service_yields_one_replica_to_each_model_and_gets_them_back(box)
 
 
 @pytest.mark.slow
-def test_a_second_model_borrows_the_idle_gpu_until_a_job_needs_it(box):
-    site = "soft_defaults: on\nlong_jobs: {over: 1d, spare_gpus: auto}\n"
-    models, port = start_models(start_divvy(box, "auto", site, gpus=2), "ab")
-    assert [model.view()["state"] for model in models.values()] == ["ready", "ready"]
-    box.divvy.kill()
-    box.divvy.start()
-    job = occupy_gpu(box.divvy, "--time", "1h")
-    assert [ask(port, name).status for name in "ba"] == [200, 200]
-    box.divvy.run("cancel", job)
-    box.divvy.wait_state(job, "cancelled")
-    assert ask(port, "b").status == 200
-    for model in models.values():
-        model.wait_ready(1)
-
-
-@pytest.mark.slow
 def test_a_busy_model_yields_after_its_turn_and_its_open_requests(box):
     clock = Clock(box)
     services = start_divvy(box)
@@ -222,22 +206,15 @@ def test_a_busy_model_yields_after_its_turn_and_its_open_requests(box):
 
 
 @pytest.mark.slow
-def test_no_model_yields_memory_that_a_reserved_job_would_take(box):
-    clock = Clock(box)
-    services = start_divvy(box, "shared")
-    events = Events(box.divvy)
-    models, port = start_models(services, "bac")
+def test_models_swap_without_delaying_a_reserved_job(box):
+    models, port = start_models(start_divvy(box, "shared"), "bac")
     models["c"].run("remove", "--wait", "1m")
     running = box.divvy.submit("--gpu-mem", "10G", "--time", "2h", *BATCH)
     box.divvy.wait_state(running, "running")
     reserved = box.divvy.submit("--gpu-mem", "10G", "--time", "2h", *BATCH)
-    assert ask(port, "b").status == 503
-    clock.move(600)
-    assert ask(port, "a").status == 200 and not events.all(service="a", change="sleeping")
-
-    box.divvy.run("cancel", reserved)
-    models["b"].wait_ready(1)
-    assert events.all(service="a", change="sleeping")
+    assert [ask(port, name).status for name in "ba"] == [200, 200]
+    box.divvy.run("cancel", running)
+    box.divvy.wait_state(reserved, "running")
 
 
 @pytest.mark.slow
@@ -294,21 +271,6 @@ def test_a_model_that_waits_without_a_request_blocks_no_other(box):
         assert stream.completes() and answer.result().status == 200
 
 
-@pytest.mark.slow
-def test_a_job_that_keeps_models_from_yielding_is_named(box):
-    models, port = start_models(start_divvy(box, gpus=2), "ba")
-    occupy_gpu(box.divvy, "--time", "2h")
-    job = box.divvy.submit("--gpus", "2", "--time", "1h", *BATCH)
-    b = models["b"]
-    for has_replica in False, True:
-        b.wait(lambda view: bool(view["replicas"]) == has_replica and view["state"] == "down"
-               and f"no service yields, because job {job} " in view["reason"], "it names the job")
-        wait_health(port, 503, "?model=b")
-        b.run("scale", "1")
-    box.divvy.run("cancel", job)
-    b.wait_ready(1)
-
-
 @pytest.mark.parametrize("mode, gpu_mem, warns", [("auto", "10G", True), ("auto", "20G", False), ("shared", "10G", False)])
 def test_apply_says_how_small_models_can_share_a_gpu(box, mode, gpu_mem, warns):
     path = start_divvy(box, mode).new().write(gpu_mem=gpu_mem)
@@ -336,25 +298,6 @@ def test_a_replica_whose_request_outlasts_the_drain_time_stays_and_yields_later(
         a.set("release")
         assert all(stream.completes() for stream in streams)
         for_b.result()
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("command", ["lease gpu1 --time 1h", "book --gpus 1 --from now+2h --time 1h"])
-def test_a_lease_or_booking_recalls_the_borrowed_gpu_and_no_request_is_lost(box, command):
-    clock = Clock(box)
-    models, port = start_models(start_divvy(box, "auto", "soft_defaults: on\n", gpus=2), "ab")
-    for hopeless in "lease gpu0 --time 1h", "book --gpus 2 --time 1h":
-        assert "borrowed" not in box.divvy.run(*hopeless.split(), check=False).stderr
-    until(lambda: ask(port, "b").status == 200, "the port serves it")
-    stream = HeldRequest(port, b'{"model": "b"}')
-    models["b"].wait(lambda view: view["replicas"][0]["open"], "it is in use")
-    assert "borrowed" in box.divvy.run(*command.split(), check=False).stderr
-    models["b"].wait(lambda view: any(replica["state"] == "draining" for replica in view["replicas"]), "it leaves")
-    clock.move(180)
-    until(lambda: ask(port, "b").status == 200, "it serves from the other GPU")
-    models["b"].set("release")
-    assert stream.completes()
-    until(lambda: box.divvy.run(*command.split(), check=False).returncode == 0, "the GPU is free")
 
 
 @pytest.mark.slow

@@ -243,8 +243,10 @@ static int send_spec(const struct session *s, const struct creation *c)
     if (status == STATUS_OK)
         status = service_call_post(&call, path, body);
     const char *warning = json_string_value(json_object_get(call.json, "warning"));
-    if (warning)
-        subcommand_note("%s", warning);
+    for (size_t length; warning && *warning; warning += length + (warning[length] != '\0')) {
+        length = strcspn(warning, "\n");
+        subcommand_note("%.*s", (int)length, warning);
+    }
     if (status == STATUS_OK && !s->json)
         status = print_accepted(c, &call.view, session_wording(s));
     if (status != STATUS_OK || (!s->json && !c->args.wait_us))

@@ -51,7 +51,8 @@ static void next_job_take_reservations(struct sched *s, struct entry *e)
 
 static bool is_less_nice(const struct entry *e, const struct entry *other)
 {
-    return !e->group->next_wall_us && job_group_compare(e->group, other->group) < 0;
+    return !e->group->next_wall_us && !e->group->next_in_line &&
+           job_group_compare(e->group, other->group) < 0;
 }
 
 void job_group_overtake(struct sched *s, struct entry *e)

@@ -97,6 +97,8 @@ struct overtime_need sched_overtime_window(const struct sched *s, uint64_t id, i
         int64_t from_us = MAX_OF(w->kept.from_us, begins_us);
         int64_t until_us = MIN_OF(w->kept.until_us, entry_ends_us(e));
         bool meets = MAX_OF(from_us, now.boot_us) < until_us && !w->gap_us;
+        if (w->holder.place) /* its replica may never come */
+            continue;
         if (!meets || from_us >= first.from_us || !is_in_the_way(s, e, w))
             continue;
         first = (struct overtime_need){ .cause = causes[w->holder.kind],

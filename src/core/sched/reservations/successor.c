@@ -62,6 +62,8 @@ static bool gets_same(struct sched *s, const struct inventory *inv, const struct
 
 static bool may_succeed(const struct entry *e, const struct entry *holder)
 {
+    if (e->group->next_in_line && !priority_outranks(e, holder))
+        return false;
     bool only_shorter = e->order > holder->order && entry_compare_shortest(e, holder) < 0 &&
                         job_group_compare(e->group, holder->group) == 0;
     return !only_shorter && (!e->group->next_of_all || next_job_displaces(e, holder));

@@ -14,7 +14,9 @@ struct replica_hints {
     int64_t lead_us;      /* do not start on a GPU whose maintenance begins within this time */
     bool no_spread;       /* take no further GPU just to be apart from the other replicas */
     bool lowest_tier;     /* after repeated failures: queue in tier 0, and preempt nothing */
-    bool may_borrow;      /* use the GPU that is left for jobs while no job needs it */
+    bool first;           /* its service has no other replica on a GPU */
+    bool next_in_line;    /* precede the jobs of its tier, but take no reservation from them */
+    bool takes_turns;     /* its service may yield to another model */
     /* Only for sched_reserve_replicas: the weekly pattern of the schedule. */
     uint32_t steady;    /* the replicas that it always has */
     int64_t reduced_us; /* the longest time for which some other one is away; 0: no pattern */
@@ -23,9 +25,11 @@ struct replica_hints {
 
 static inline bool replica_hints_equal(const struct replica_hints *a, const struct replica_hints *b)
 {
-    return a->prefer_gpus == b->prefer_gpus && a->avoid_gpus == b->avoid_gpus &&
-           a->lead_us == b->lead_us && a->no_spread == b->no_spread &&
-           a->lowest_tier == b->lowest_tier && a->may_borrow == b->may_borrow;
+    bool same_gpus = a->prefer_gpus == b->prefer_gpus && a->avoid_gpus == b->avoid_gpus;
+    bool same_rules = a->lead_us == b->lead_us && a->no_spread == b->no_spread;
+    bool same_order = a->lowest_tier == b->lowest_tier && a->next_in_line == b->next_in_line;
+    bool same_role = a->first == b->first && a->takes_turns == b->takes_turns;
+    return same_gpus && same_rules && same_order && same_role;
 }
 
 static inline uint64_t replica_gpu_bit(uint32_t ordinal)

@@ -13,9 +13,11 @@ struct replica *replica_new(const struct sched_job *job)
     if (!job_is_replica(&job->facts))
         return NULL;
     struct replica *r = mem_new(sizeof *r);
-    *r = (struct replica){ .user = { .holder.kind = WINDOW_SERVICE, .vacates = true },
-                           .job_id = job->id,
-                           .number = job->replica };
+    *r = (struct replica){
+        .user = { .holder.kind = WINDOW_SERVICE, .vacates = true, .owner = job->uid },
+        .job_id = job->id,
+        .number = job->replica
+    };
     text_fit(r->user.holder.name, sizeof r->user.holder.name, job->service);
     return r;
 }
@@ -32,6 +34,10 @@ void replica_set_group_hints(struct job_group *sh, const struct replica_hints *h
     struct replica *r = sh->query->replica;
     r->hints = *hints;
     r->user.lead_us = hints->lead_us;
+    r->user.first_replica = hints->first;
+    sh->leaf->next_groups -= sh->next_in_line;
+    sh->next_in_line = hints->next_in_line && !hints->lowest_tier;
+    sh->leaf->next_groups += sh->next_in_line;
     sh->tier = hints->lowest_tier ? 0 : sh->qos->priority;
 }
 
@@ -42,7 +48,8 @@ struct gpu_use {
     uint32_t replicas; /* running, reserved or scheduled, except those that have to leave */
     uint32_t siblings; /* those of the same service, except the predecessor */
     uint32_t predecessors;
-    uint32_t borrowers; /* those with hints.may_borrow */
+    uint32_t turn_takers; /* those with hints.takes_turns */
+    bool has_place;       /* one that this replica may use */
 };
 
 struct census {
@@ -57,7 +64,7 @@ static void census_done(struct census *c)
 }
 
 static void count_gpu(struct census *c, uint32_t ordinal, bool sibling, bool predecessor,
-                      bool borrower)
+                      bool takes_turns)
 {
     size_t at = gpu_index(c->inv, ordinal);
     if (at == c->inv->gpu_count)
@@ -65,7 +72,7 @@ static void count_gpu(struct census *c, uint32_t ordinal, bool sibling, bool pre
     c->gpus[at].replicas++;
     c->gpus[at].siblings += sibling;
     c->gpus[at].predecessors += predecessor;
-    c->gpus[at].borrowers += borrower;
+    c->gpus[at].turn_takers += takes_turns;
 }
 
 static bool is_same_service(const struct replica *a, const struct replica *b)
@@ -81,15 +88,24 @@ static void count_job(struct census *c, const struct entry *e, const struct plac
     bool same = is_same_service(r, c->self);
     bool predecessor = same && r->number == c->self->number && e->state == ENTRY_RUNNING;
     for (size_t i = 0; i < p->count; i++)
-        count_gpu(c, p->items[i].ordinal, same && !predecessor, predecessor, r->hints.may_borrow);
+        count_gpu(c, p->items[i].ordinal, same && !predecessor, predecessor, r->hints.takes_turns);
 }
 
 /* A service's own windows are where its replicas should go, so they do not repel them. */
 static void count_window(struct census *c, const struct time_window *w)
 {
     bool sibling = c->self->for_windows && window_holders_equal(&w->holder, &c->self->user.holder);
-    for (size_t i = 0; w->holder.kind == WINDOW_SERVICE && i < w->kept.place.count; i++)
-        count_gpu(c, w->kept.place.items[i].ordinal, sibling, false, false);
+    bool usable = !c->self->for_windows && time_window_is_place_for(w, &c->self->user);
+    bool own = usable && strcmp(w->holder.name, c->self->user.holder.name) == 0;
+    bool leaves_it = own && w->number == c->self->number; /* wherever it starts */
+    for (size_t i = 0; w->holder.kind == WINDOW_SERVICE && i < w->kept.place.count; i++) {
+        uint32_t ordinal = w->kept.place.items[i].ordinal;
+        size_t at = gpu_index(c->inv, ordinal);
+        if (usable && at < c->inv->gpu_count)
+            c->gpus[at].has_place = true;
+        if (!leaves_it)
+            count_gpu(c, ordinal, sibling, false, false);
+    }
 }
 
 static struct census take_census(const struct sched *s, const struct inventory *inv,
@@ -104,10 +120,21 @@ static struct census take_census(const struct sched *s, const struct inventory *
         count_job(&c, s->timed_reservations.list[i].entry, &s->timed_reservations.list[i].place);
     for (size_t i = 0; waiting && waiting != self && i < untimed->count; i++)
         count_gpu(&c, untimed->ordinals[i], is_same_service(waiting, self), false,
-                  waiting->hints.may_borrow);
+                  waiting->hints.takes_turns);
     for (size_t i = 0; i < s->windows.count; i++)
         count_window(&c, &s->windows.list[i]);
     return c;
+}
+
+bool replica_has_successor(const struct sched *s, const struct replica *r)
+{
+    for (const struct entry *e = s->runs; e; e = e->right) {
+        const struct replica *other = e->group->query->replica;
+        if (other && other->job_id > r->job_id && other->number == r->number && !e->run->leaving &&
+            window_holders_equal(&other->user.holder, &r->user.holder))
+            return true;
+    }
+    return false;
 }
 
 /* ---- what fits beside the replicas ---- */
@@ -210,32 +237,24 @@ static struct service_gpus sum_up(const struct sched *s, const struct census *c,
     return sum;
 }
 
-static bool may_borrow(const struct sched *s, const struct replica *r)
+uint64_t replica_excess_gpu(const struct sched *s, const struct inventory *inv)
 {
-    return r->hints.may_borrow && (!s->services.jobs_wait || r->ignores_queue);
-}
-
-/* Its index, given the number of service GPUs; SIZE_MAX: none is borrowed. */
-static size_t borrowed_gpu(const struct sched *s, const struct census *c, uint32_t service_gpus)
-{
+    const struct replica nobody = { .user = { .holder.kind = WINDOW_SERVICE, .vacates = true } };
+    AUTO(census) struct census c = { inv, &nobody, mem_new((inv->gpu_count + 1) * sizeof *c.gpus) };
     size_t best = SIZE_MAX;
-    if (s->policy.service_gpus || service_gpus <= replica_gpu_ceiling(s, c->inv))
-        return best;
-    for (size_t i = 0; i < c->inv->gpu_count; i++)
-        if (c->gpus[i].replicas && c->gpus[i].replicas == c->gpus[i].borrowers &&
-            (best == SIZE_MAX || c->gpus[i].replicas <= c->gpus[best].replicas))
+    for (const struct entry *e = s->runs; e; e = e->right)
+        if (e->group->query->replica && !replica_has_successor(s, e->group->query->replica))
+            count_job(&c, e, &e->run->place);
+    if (sum_up(s, &c, inv->now).all <= replica_gpu_ceiling(s, inv))
+        return 0;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu_use *use = &c.gpus[i];
+        if (!use->replicas || (!s->policy.service_gpus && use->turn_takers < use->replicas))
+            continue;
+        if (best == SIZE_MAX || use->replicas <= c.gpus[best].replicas)
             best = i;
-    return best;
-}
-
-bool replica_has_borrowed(const struct sched *s, const struct inventory *inv, const struct entry *e)
-{
-    const struct placement *p = &e->run->place;
-    AUTO(census) struct census c = take_census(s, inv, e->group->query->replica);
-    for (size_t i = 0; i < p->count; i++)
-        count_gpu(&c, p->items[i].ordinal, false, false, c.self->hints.may_borrow);
-    size_t at = borrowed_gpu(s, &c, sum_up(s, &c, inv->now).lasting);
-    return at != SIZE_MAX && replica_gpu_set(p) & replica_gpu_bit(inv->gpus[at].gpu.ordinal);
+    }
+    return best == SIZE_MAX ? 0 : replica_gpu_bit(inv->gpus[best].gpu.ordinal);
 }
 
 /* `others_banned` bans all but the service GPUs. */
@@ -248,9 +267,7 @@ static bool may_add_gpus(const struct sched *s, const struct census *c, const st
         return sum.all + r->count <= limit;
     if (sum.lasting + r->count <= limit)
         return true;
-    bool last = c->self->hints.may_borrow ? may_borrow(s, c->self)
-                                          : borrowed_gpu(s, c, UINT32_MAX) != SIZE_MAX;
-    return !sum.has_sibling && sum.lasting + r->count <= replica_gpu_ceiling(s, c->inv) + last &&
+    return !sum.has_sibling && sum.lasting + r->count <= replica_gpu_ceiling(s, c->inv) &&
            !fits_beside_replicas(s, c->inv, r, others_banned);
 }
 
@@ -267,14 +284,18 @@ struct place_rules replica_rules(const struct sched *s, const struct inventory *
         return rules;
     AUTO(census) struct census c = take_census(s, inv, r);
     ARRAY_ROOM(r->bans, r->ban_alloc, inv->gpu_count + 1);
-    size_t closed = may_borrow(s, r) ? SIZE_MAX : borrowed_gpu(s, &c, sum_up(s, &c, now).all);
     for (size_t i = 0; i < inv->gpu_count; i++)
-        r->bans[i] = c.gpus[i].replicas && i != closed ? RESTRICT_NONE : RESTRICT_ALL;
-    if (may_add_gpus(s, &c, &q->request, r->bans, now))
-        return rules;
-    for (size_t i = 0; rules.bans && i < inv->gpu_count; i++)
-        if (r->bans[i] == RESTRICT_NONE)
-            r->bans[i] = rules.bans[i];
+        r->bans[i] = c.gpus[i].replicas || c.gpus[i].has_place ? RESTRICT_NONE : RESTRICT_ALL;
+    bool may_add = may_add_gpus(s, &c, &q->request, r->bans, now);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        if (c.gpus[i].has_place)
+            continue;
+        bool excess = s->services.excess_gpu & replica_gpu_bit(inv->gpus[i].gpu.ordinal);
+        if (excess && s->services.excess_needed)
+            r->bans[i] = RESTRICT_ALL;
+        else if (may_add || c.gpus[i].replicas)
+            r->bans[i] = rules.bans ? rules.bans[i] : RESTRICT_NONE;
+    }
     rules.bans = r->bans;
     return rules;
 }
@@ -301,7 +322,7 @@ static bool serves_whole(const struct inventory_gpu *g)
 static bool is_last_resort(const struct sched *s, const struct census *c, size_t gpu)
 {
     size_t whole = 0;
-    if (c->gpus[gpu].replicas)
+    if (c->gpus[gpu].replicas || c->gpus[gpu].has_place)
         return false;
     for (size_t i = 0; i < c->inv->gpu_count; i++)
         whole += !c->gpus[i].replicas && serves_whole(&c->inv->gpus[i]);
@@ -317,6 +338,7 @@ static uint64_t rank_of(const struct sched *s, const struct census *c, size_t gp
     const struct gpu_use *use = &c->gpus[gpu];
     uint64_t bit = replica_gpu_bit(g->gpu.ordinal);
     uint64_t rank = (hints->avoid_gpus & bit) != 0;
+    rank = rank << 1 | !use->has_place;
     rank = rank << 1 | !(hints->prefer_gpus & bit);
     rank = rank << 1 | is_last_resort(s, c, gpu);
     rank = rank << 32 | (hints->no_spread ? 0 : use->siblings);

@@ -11,12 +11,14 @@
  *   as one GPU remains. Otherwise the first services could lock out those that need another model;
  * - a GPU that holds only the replica's predecessor does not count, since the update frees it.
  *
- * With hints.may_borrow, the first exception extends to the last GPU while no job waits. Whenever
- * no GPU remains, one that has only such replicas is *borrowed*. It takes no other replica, and is
- * recalled for a job that cannot fit beside the replicas. For others, it counts as remaining.
+ * A replica may always use the GPUs of its service's kept places (kept_places.h).
+ *
+ * Replicas can be beyond the limit: it was lowered, or they were started by a release that lent the
+ * last GPU to models that take turns. One of their GPUs is then the *excess* GPU, where no place is
+ * kept. In the second case they also leave it, for a job that then starts.
  *
  * The order, most important first:
- * 1. not a GPU that the hints avoid; one that they prefer;
+ * 1. not a GPU that the hints avoid; one with a place for it; one that the hints prefer;
  * 2. not by an exception, and not the last GPU on which a job could run whole;
  * 3. the fewest replicas of the same service, since a GPU is one fault domain;
  * 4. a service GPU;
@@ -38,7 +40,6 @@ struct replica {
     uint32_t number; /* a running job with the same number is its predecessor */
     struct replica_hints hints;
     bool moving;                /* it runs, and has to leave its GPU */
-    bool ignores_queue;         /* in a forecast: it may borrow although jobs wait */
     bool for_windows;           /* it stands for scheduled replicas, and never runs */
     enum gpu_restriction *bans; /* the result of replica_rules */
     size_t ban_alloc;
@@ -58,9 +59,8 @@ struct place_rules replica_rules(const struct sched *s, const struct inventory *
 /* True if the limit allows the query to have this placement. */
 bool replica_may_use(const struct sched *s, const struct inventory *inv, const struct fit_query *q,
                      const struct placement *p, struct now now);
-/* True if the running replica is on the borrowed GPU. */
-bool replica_has_borrowed(const struct sched *s, const struct inventory *inv,
-                          const struct entry *e);
+/* The excess GPU as a set (replica_gpu_bit); 0: the replicas are within the limit. */
+uint64_t replica_excess_gpu(const struct sched *s, const struct inventory *inv);
 /* The limit on service GPUs, without its exceptions and with them. */
 uint32_t replica_gpu_limit(const struct sched *s, const struct inventory *inv);
 uint32_t replica_gpu_ceiling(const struct sched *s, const struct inventory *inv);
@@ -76,6 +76,8 @@ enum place_verdict replica_place(const struct sched *s, const struct inventory *
                                  const struct job_group *sh, const struct place_rules *rules,
                                  struct placement *ret_place, struct plan *ret_plan);
 
+/* True if a newer replica with its number runs, and stays. */
+bool replica_has_successor(const struct sched *s, const struct replica *r);
 /* True if the job belongs to a service and is not about to release its resources. */
 bool replica_stays(const struct sched *s, uint64_t job_id);
 /* True if the query lacks GPUs, CPUs or RAM for as long as the present replicas run. */
@@ -107,9 +109,11 @@ struct scheduled_replicas {
 };
 
 struct services {
-    size_t running;          /* replicas and endpoints */
-    bool jobs_wait;          /* for a GPU, as of sched_review_waiting_jobs */
-    int64_t recall_until_us; /* see sched_recall_gpu; it counts as a waiting job */
+    size_t running;              /* replicas and endpoints */
+    uint64_t excess_gpu;         /* as of sched_review_service_limit */
+    bool excess_needed;          /* likewise: a job would start there */
+    struct place_record *places; /* list of all kept places */
+    uint64_t last_place;         /* see window_holder */
     struct scheduled_replicas *schedules;
     size_t schedule_count, schedule_alloc;
     bool windows_current; /* their windows were placed in this cycle, and no replica has started */
@@ -117,5 +121,11 @@ struct services {
 
 /* Places the windows of scheduled replicas, unless they are current. */
 void scheduled_replicas_update(struct sched *s, const struct inventory *inv, struct now now);
+
+/* ---- kept_places.c ---- */
+
+void kept_places_done(struct services *all);
+/* Ends the places that were kept for this replica, which has just started. */
+void kept_places_fill(struct sched *s, const struct entry *e);
 
 #endif

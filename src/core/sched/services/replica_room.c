@@ -1,15 +1,6 @@
 #include "core/sched/services/replica_room.h"
 
-#include "core/plan/predict_inventory.h"
 #include "core/sched/blocked_capacity.h"
-
-#define RIVALS_MAX 16 /* job groups; each costs a few placement searches */
-
-/* The first job of a group that goes before the replica, and lacks room now. */
-struct rival {
-    struct entry *entry;
-    bool locked_out; /* by replicas, so it cannot have a reservation yet */
-};
 
 struct forecast {
     struct sched *s;
@@ -17,87 +8,47 @@ struct forecast {
     const struct room_query *query;
     struct entry *replica;
     struct now now;
-    struct rival rivals[RIVALS_MAX];
-    size_t rival_count;
     uint64_t *running; /* those of query->gone that run, and are not leaving anyway */
     size_t running_count;
 };
 
-static bool is_gone(const struct room_query *q, uint64_t id)
+/* The GPUs that replicas leave to it, where the untimed reservation gains nothing from them. */
+static uint64_t vacated_gpus(const struct forecast *f)
 {
-    for (size_t i = 0; i < q->gone_count; i++)
-        if (q->gone[i] == id)
-            return true;
-    return false;
+    uint64_t gpus = 0;
+    for (size_t i = 0; i < f->query->gone_count; i++) {
+        const struct entry *e = entries_get(&f->s->entries, f->query->gone[i]);
+        if (e && e->state == ENTRY_RUNNING)
+            gpus |= replica_gpu_set(&e->run->place);
+    }
+    return gpus;
 }
 
-static bool goes_first(const struct forecast *f, struct entry *e)
+static enum gpu_restriction *list_bans(const struct forecast *f, size_t position)
 {
-    size_t its = reservation_find(f->s, e), own = reservation_find(f->s, f->replica);
-    if (its != own)
-        return its < own;
-    return f->s->reservation.entry == e || (f->s->reservation.entry != f->replica &&
-                                            priority_before(f->s, e, f->replica, f->now.boot_us));
+    struct sched *s = f->s;
+    const struct fit_query *q = f->replica->group->query;
+    size_t count = f->inv->gpu_count;
+    uint64_t serial =
+        position == SIZE_MAX ? UINT64_MAX : s->timed_reservations.list[position].serial;
+    bool untimed = untimed_reservation_applies(s, f->replica, serial);
+    enum gpu_restriction *bans = mem_new((count + 1) * sizeof *bans);
+    const enum gpu_restriction *all = replica_rules(s, f->inv, q, untimed, f->now).bans;
+    for (size_t i = 0; all && i < count; i++)
+        bans[i] = all[i];
+    const enum gpu_restriction *limit = replica_rules(s, f->inv, q, false, f->now).bans;
+    uint64_t vacated = vacated_gpus(f);
+    for (size_t i = 0; i < count; i++)
+        if (vacated & replica_gpu_bit(f->inv->gpus[i].gpu.ordinal))
+            bans[i] = limit ? limit[i] : RESTRICT_NONE;
+    return bans;
 }
 
-/* Places the job in `inv` if it fits there. With `start`, it then holds that placement. */
-static bool place_in(const struct forecast *f, struct inventory *inv, const struct entry *e,
-                     bool start)
-{
-    struct sched_decision d = { .job_id = e->id };
-    struct place_rules rules = replica_rules(f->s, f->inv, e->group->query, false, f->now);
-    if (place_request(inv, &e->group->query->request, &rules, &d.place, &d.plan, NULL) != PLACE_NOW)
-        return false;
-    if (start)
-        (void)simulate_job_start(inv, &d.place, &d.plan, &(struct holder){ .kind = HOLDER_JOB });
-    sched_decision_done(&d);
-    return true;
-}
-
-static void consider_rival(struct forecast *f, struct job_group *g)
-{
-    struct inventory present = *f->inv;
-    struct entry *e = g->first;
-    if (!e || e == f->replica || g->query->never || g->query->request.kind == REQUEST_NOTHING ||
-        is_gone(f->query, e->id))
-        return;
-    fit_query_refresh(f->s, f->inv, g->query);
-    if (!goes_first(f, e) || (!g->query->replica && limit_counters_check(g).counter))
-        return;
-    /* A job that fits already waits for something else, and stays out of the way. */
-    bool fits = place_in(f, &present, e, false);
-    f->rivals[f->rival_count++] =
-        (struct rival){ .entry = fits ? NULL : e,
-                        .locked_out = !fits && replicas_lock_out(f->s, f->inv, g->query) };
-}
-
-static void list_rivals(struct forecast *f)
-{
-    for (size_t i = 0; i < f->s->leaf_count; i++)
-        for (struct job_group *g = f->s->leaves[i]->groups; g && f->rival_count < RIVALS_MAX;
-             g = g->next)
-            consider_rival(f, g);
-}
-
-/* Returns true if at least one job of its group has started in `after`. */
-static bool start_rival(const struct forecast *f, struct inventory *after, const struct entry *e)
-{
-    uint32_t started = 0;
-    while (started < job_tree_size(e->group->root) && place_in(f, after, e, true))
-        started++;
-    return started;
-}
-
-static void name_rival(const struct forecast *f, const struct entry *e)
-{
-    if (f->query->ret_rival)
-        *f->query->ret_rival = e->id;
-}
-
-static bool fits_behind_rivals(const struct forecast *f)
+static bool fits_beside_reservations(const struct forecast *f)
 {
     struct sched *s = f->s;
     struct fit_query *q = f->replica->group->query;
+    struct sched_decision d = { .job_id = 0 };
     AUTO(inventory) struct inventory after = { .gpus = NULL };
     struct reservation_window span = { .from_us = f->now.boot_us,
                                        .until_us = INT64_MAX,
@@ -105,32 +56,17 @@ static bool fits_behind_rivals(const struct forecast *f)
                                        .first = reservation_find(s, f->replica),
                                        .now = true,
                                        .user = query_window_user(q) };
-    bool untimed = untimed_reservation_applies(
-        s, f->replica,
-        span.first == SIZE_MAX ? UINT64_MAX : s->timed_reservations.list[span.first].serial);
+    auto_free enum gpu_restriction *bans = list_bans(f, span.first);
     preempt_inventory_after(s, f->inv, f->now, &after);
-    for (size_t i = f->rival_count; i-- > 0;) /* unless one starts, it is a reservation */
-        if (f->rivals[i].entry && reservation_find(s, f->rivals[i].entry) != SIZE_MAX)
-            name_rival(f, f->rivals[i].entry);
-    if (untimed && s->reservation.entry)
-        name_rival(f, s->reservation.entry);
-    for (const struct rival *r = f->rivals; r < f->rivals + f->rival_count; r++) {
-        if (r->entry && start_rival(f, &after, r->entry)) {
-            size_t at = reservation_find(s, r->entry);
-            name_rival(f, r->entry);
-            span.without = at < span.without ? at : span.without;
-            untimed = untimed && s->reservation.entry != r->entry;
-        } else if (r->entry && r->locked_out && reservation_slot_available(s, r->entry) &&
-                   !replicas_lock_out(s, f->inv, r->entry->group->query)) {
-            name_rival(f, r->entry);
-            return false; /* it would reserve what is freed */
-        }
-    }
-    struct place_rules rules = replica_rules(s, f->inv, q, untimed, f->now);
     struct reserved_capacity *reserved = reserved_capacity_scratch(s, &after);
     reserved_capacity_compute(s, &after, &span, reserved);
-    rules.reserved = reserved;
-    return place_count_tasks(&after, &q->request, &rules) >= q->request.count;
+    const struct place_rules rules = { .bans = bans, .reserved = reserved };
+    if (replica_place(s, &after, f->replica->group, &rules, &d.place, &d.plan) != PLACE_NOW)
+        return false;
+    if (f->query->ret_place)
+        placement_copy(&d.place, f->query->ret_place);
+    sched_decision_done(&d);
+    return true;
 }
 
 static void mark_gone(const struct forecast *f, bool gone)
@@ -140,7 +76,6 @@ static void mark_gone(const struct forecast *f, bool gone)
     on_holdings_changed(f->s);
 }
 
-/* Rivals are costly, so they are listed only if the replica fits at all. */
 static enum room judge(struct forecast *f)
 {
     struct placement place = { .items = NULL };
@@ -148,15 +83,12 @@ static enum room judge(struct forecast *f)
     bool fits = preempt_place(f->s, f->inv, f->replica, f->now, &place);
     bool has_gpu = place.count;
     placement_done(&place);
-    if ((fits && (alone || !has_gpu)) ||
-        (!alone && preempt_would_start(f->s, f->inv, f->replica, f->now)))
+    if (fits && (alone || !has_gpu || fits_beside_reservations(f)))
         return ROOM_NOW;
-    if (!fits)
-        return replicas_lock_out(f->s, f->inv, f->replica->group->query) ? ROOM_NONE : ROOM_LATER;
-    mark_gone(f, false);
-    list_rivals(f);
-    mark_gone(f, true);
-    return fits_behind_rivals(f) ? ROOM_NOW : ROOM_TAKEN;
+    if (!alone && preempt_would_start(f->s, f->inv, f->replica, f->now))
+        return ROOM_NOW;
+    return !fits && replicas_lock_out(f->s, f->inv, f->replica->group->query) ? ROOM_NONE
+                                                                              : ROOM_LATER;
 }
 
 enum room sched_replica_room(struct sched *s, const struct inventory *inv,
@@ -166,7 +98,7 @@ enum room sched_replica_room(struct sched *s, const struct inventory *inv,
     auto_free uint64_t *running = mem_new((q->gone_count + 1) * sizeof *running);
     struct forecast f = { .s = s, .inv = inv, .query = q, .now = now, .running = running };
     f.replica = pending ? pending : replica_probe_add(s, q->job, q->hints, now);
-    f.replica->group->query->replica->ignores_queue = !pending && q->ignore_queue;
+    f.replica->group->query->replica->user.in_turn = !pending && q->ignore_queue;
     node_refresh(s, inv);
     untimed_reservation_refresh(s, inv);
     short_job_reserve_refresh(s, inv, false);

@@ -18,18 +18,20 @@ struct room_query {
     const struct replica_hints *hints; /* for ID 0 */
     const uint64_t *gone;              /* distinct jobs to do without, running or pending */
     size_t gone_count;
-    bool ignore_queue;   /* no other pending job or reservation counts, and nothing is preempted */
-    uint64_t *ret_rival; /* ROOM_TAKEN: gets a job that goes first, if there is one; may be NULL */
+    bool ignore_queue; /* no reservation or place of the owner counts, and nothing is preempted */
+    struct placement *ret_place; /* ROOM_NOW: gets where, unless it has to preempt; may be NULL */
 };
 
 enum room {
     ROOM_NOW = 0, /* once those jobs, the jobs that are ending and any preempted ones are gone */
-    ROOM_TAKEN,   /* it would fit then, but other jobs go first */
-    ROOM_LATER,   /* it would wait for running jobs, a limit or a time window */
+    ROOM_LATER,   /* it would wait for running jobs, a limit, a reservation or a time window */
     ROOM_NONE,    /* no open GPU can serve it beside the remaining replicas */
 };
 
-/* Jobs with a higher priority or an earlier reservation take the freed resources first. */
+/*
+ * Earlier reservations count, but jobs without one do not: the replica is next in line, or the
+ * caller keeps the placement for it (kept_places.h).
+ */
 enum room sched_replica_room(struct sched *s, const struct inventory *inv,
                              const struct room_query *q, struct now now);
 

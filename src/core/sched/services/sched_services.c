@@ -1,12 +1,10 @@
-/* Hints, hand-overs and probes of replicas. */
+/* Hints and probes of replicas, and replicas beyond the limit on service GPUs. */
 #include "core/sched/services/sched_services.h"
 
 #include "core/plan/earliest_start.h"
-#include "core/plan/predict_inventory.h"
 #include "core/sched/blocked_capacity.h"
 
 #define PROBE_ID UINT64_MAX
-#define RECALL_US (10 * CLOCK_MINUTE)
 
 size_t sched_running_replicas(const struct sched *s)
 {
@@ -30,6 +28,7 @@ bool sched_set_replica_hints(struct sched *s, uint64_t id, const struct replica_
         sched_hold(s, id, INT64_MAX);
         sched_release(s, id);
     }
+    on_jobs_changed(s);
     return true;
 }
 
@@ -40,63 +39,6 @@ void sched_set_replica_moving(struct sched *s, uint64_t id, bool moving)
         return;
     e->group->query->replica->moving = moving;
     reservation_note_freed(s, NULL, 0); /* waiting replicas may have further GPUs now */
-}
-
-/* With `inv`, only a job that cannot fit beside the replicas counts. */
-static bool any_job_waits(struct sched *s, const struct inventory *inv)
-{
-    for (size_t i = 0; s->services.running && i < s->leaf_count; i++)
-        for (struct job_group *g = s->leaves[i]->groups; g; g = g->next)
-            if (g->first && !g->query->replica && !g->query->never &&
-                g->query->request.kind != REQUEST_NOTHING && !limit_counters_check(g).counter &&
-                (!inv || replicas_lock_out(s, inv, g->query)))
-                return true;
-    return false;
-}
-
-bool sched_review_waiting_jobs(struct sched *s, int64_t now_us)
-{
-    bool waited = s->services.jobs_wait;
-    s->services.jobs_wait = now_us < s->services.recall_until_us || any_job_waits(s, NULL);
-    if (waited == s->services.jobs_wait)
-        return false;
-    on_replicas_changed(s);
-    reservation_note_freed(s, NULL, 0);
-    return true;
-}
-
-static bool has_borrowed(const struct sched *s, const struct inventory *inv, uint64_t id)
-{
-    const struct entry *e = find_replica(s, id);
-    return e && e->state == ENTRY_RUNNING && e->group->query->replica->hints.may_borrow &&
-           replica_has_borrowed(s, inv, e);
-}
-
-bool sched_replica_is_recalled(struct sched *s, const struct inventory *inv, uint64_t id)
-{
-    return s->services.jobs_wait && has_borrowed(s, inv, id) &&
-           (inv->now.boot_us < s->services.recall_until_us || any_job_waits(s, inv));
-}
-
-bool sched_recall_gpu(struct sched *s, const struct inventory *inv, const struct request *r,
-                      const struct place_rules *rules, int64_t at_us, struct err *refusal)
-{
-    AUTO(inventory) struct inventory after = { .gpus = NULL };
-    struct inventory_allocation *p;
-    if (!s->services.running || place_fits_at(inv, r, rules, at_us))
-        return false;
-    simulate_copy_inventory(inv, &after);
-    for (size_t i = 0; i < after.gpu_count; i++)
-        for (size_t k = 0; (p = inventory_allocation(&after.gpus[i], k)); k++)
-            if (p->holder.kind == HOLDER_JOB && has_borrowed(s, inv, p->holder.job_id))
-                p->holder.until_boot_us = at_us;
-    if (!place_fits_at(&after, r, rules, at_us))
-        return false;
-    s->services.recall_until_us = inv->now.boot_us + RECALL_US;
-    err_set(refusal, -EBUSY,
-            "a service has borrowed the GPU, and now leaves it as soon as its open requests have "
-            "ended; repeat this command in a moment");
-    return true;
 }
 
 bool sched_limits_allow_endpoint(struct sched *s, const struct sched_job *job)
@@ -111,40 +53,58 @@ bool sched_limits_allow_endpoint(struct sched *s, const struct sched_job *job)
     return limit_counters_allow_jobs(&sh, 2);
 }
 
-/* ---- hand-over ---- */
+/* ---- replicas beyond the limit ---- */
 
-static bool within_limits(const struct sched *s, const struct entry *e, const struct placement *p)
+static bool is_on_excess_gpu(const struct sched *s, const struct entry *e)
 {
-    struct node_need need = node_need_for_placement(s, e->group->query, p);
-    return node_fits_now(s, &need) && !limit_counters_check_placement(e->group, p).counter;
+    return replica_stays(s, e->id) && replica_gpu_set(&e->run->place) & s->services.excess_gpu;
 }
 
-bool sched_hand_over(struct sched *s, const struct inventory *inv, uint64_t id, uint64_t gpus,
-                     struct now now, struct sched_decision *ret)
+static bool starts_without_excess(struct sched *s, const struct inventory *inv,
+                                  const struct entry *waiting, struct now now)
 {
-    const struct entry *e = find_replica(s, id);
-    struct sched_decision d = { .job_id = id };
-    if (!e || e->state != ENTRY_PENDING || e->group->query->replica->hints.lowest_tier)
+    auto_free struct entry **gone = mem_new((s->running + 1) * sizeof(struct entry *));
+    struct placement place = { .items = NULL };
+    size_t count = 0;
+    for (struct entry *e = s->runs; e; e = e->right)
+        if (is_on_excess_gpu(s, e)) {
+            gone[count++] = e;
+            preempt_mark_leaving(e, true);
+        }
+    bool starts = preempt_place(s, inv, waiting, now, &place);
+    placement_done(&place);
+    while (count)
+        preempt_mark_leaving(gone[--count], false);
+    return starts;
+}
+
+static bool needs_excess_gpu(struct sched *s, const struct inventory *inv,
+                             const struct job_group *g, struct now now)
+{
+    if (!g->first || g->query->replica || g->query->request.kind == REQUEST_NOTHING)
         return false;
+    return replicas_lock_out(s, inv, g->query) && starts_without_excess(s, inv, g->first, now);
+}
+
+void sched_review_service_limit(struct sched *s, const struct inventory *inv, struct now now)
+{
+    struct services *all = &s->services;
+    all->excess_gpu = all->running && !inv->counted_gpus ? replica_excess_gpu(s, inv) : 0;
+    all->excess_needed = false;
+    if (!all->excess_gpu || s->policy.service_gpus)
+        return;
     node_refresh(s, inv);
-    short_job_reserve_refresh(s, inv, false);
-    soft_limit_refresh(s, inv);
-    fit_query_refresh(s, inv, e->group->query);
-    struct place_rules rules = replica_rules(s, inv, e->group->query, false, now);
-    auto_free enum gpu_restriction *bans = mem_new((inv->gpu_count + 1) * sizeof *bans);
-    for (size_t i = 0; i < inv->gpu_count; i++)
-        if (!(gpus & replica_gpu_bit(inv->gpus[i].gpu.ordinal)) || (rules.bans && rules.bans[i]))
-            bans[i] = RESTRICT_ALL;
-    rules.bans = bans;
-    rules.reserved = reserved_capacity_of_windows(s, inv, e, now);
-    if (place_request(inv, &e->group->query->request, &rules, &d.place, &d.plan, NULL) != PLACE_NOW)
-        return false;
-    if (!within_limits(s, e, &d.place)) {
-        sched_decision_done(&d);
-        return false;
-    }
-    *ret = d;
-    return true;
+    for (size_t i = 0; i < s->leaf_count; i++)
+        for (const struct job_group *g = s->leaves[i]->groups; g && !all->excess_needed;
+             g = g->next)
+            all->excess_needed = needs_excess_gpu(s, inv, g, now);
+}
+
+enum replica_excess sched_replica_excess(const struct sched *s, const struct placement *p)
+{
+    if (!(replica_gpu_set(p) & s->services.excess_gpu))
+        return REPLICA_WITHIN_LIMIT;
+    return s->services.excess_needed ? REPLICA_IN_THE_WAY : REPLICA_IN_EXCESS;
 }
 
 /* ---- probe ---- */
@@ -193,4 +153,19 @@ void sched_probe_replica(struct sched *s, const struct inventory *inv, const str
     else if (ret->why != WHY_NEXT && ret->why != WHY_NEVER)
         ret->expected_boot_us = start_behind_reservations(s, inv, e, now);
     replica_probe_drop(s, e);
+}
+
+uint32_t sched_limit_idles_gpu(struct sched *s, const struct inventory *inv,
+                               const struct sched_job *job, const struct replica_hints *hints,
+                               struct now now)
+{
+    struct entry *e = replica_probe_add(s, job, hints, now);
+    const struct request *r = &e->group->query->request;
+    struct place_rules limited = replica_rules(s, inv, e->group->query, false, now);
+    limited.reserved = reserved_capacity_of_windows(s, inv, e, now);
+    const struct place_rules unlimited = { .reserved = limited.reserved };
+    bool idles = place_count_tasks(inv, r, &limited) < r->count &&
+                 place_count_tasks(inv, r, &unlimited) >= r->count;
+    replica_probe_drop(s, e);
+    return idles ? replica_gpu_limit(s, inv) : 0;
 }

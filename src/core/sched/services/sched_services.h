@@ -4,7 +4,7 @@
  * A job whose attributes name a service (job_is_replica) queues, is charged and counts against
  * limits on running jobs like any other. It is never preempted, and sched_admit does not apply the
  * limits on time, pending jobs and the submission rate to it; nor is it a long job (long_jobs.h). replica_placement.h says where it
- * runs.
+ * runs, and kept_places.h how its service keeps that placement.
  *
  * Replicas have no end. So no GPU or RAM is reserved for a job that cannot fit beside them, since
  * it would stay idle for ever. They do leave before maintenance, so a planned window keeps a
@@ -23,24 +23,21 @@ size_t sched_running_replicas(const struct sched *s);
 bool sched_set_replica_hints(struct sched *s, uint64_t id, const struct replica_hints *hints);
 /* Notes that a running replica has to leave its GPU, so that another GPU may take its place. */
 void sched_set_replica_moving(struct sched *s, uint64_t id, bool moving);
-/* Notes whether jobs wait for a GPU, so that none is borrowed. Returns true if that has changed. */
-bool sched_review_waiting_jobs(struct sched *s, int64_t now_us);
-/*
- * For a refused lease or booking, which cannot wait in the queue. If the request would fit at `at_us`
- * but for the borrowed GPU, recalls that for long enough to ask again, says so in `refusal`, and
- * returns true. It takes effect at the next review.
- */
-bool sched_recall_gpu(struct sched *s, const struct inventory *inv, const struct request *r,
-                      const struct place_rules *rules, int64_t at_us, struct err *refusal);
-/* True if the replica runs on the borrowed GPU (replica_placement.h), and that is needed. */
-bool sched_replica_is_recalled(struct sched *s, const struct inventory *inv, uint64_t id);
+/* Finds the excess GPU (replica_placement.h), and whether a job needs it. Call it before a cycle. */
+void sched_review_service_limit(struct sched *s, const struct inventory *inv, struct now now);
 
-/*
- * Places a pending replica on these GPUs (replica_gpu_set), regardless of its queue position and of
- * reservations. Limits and time windows apply. On success, treat `ret` like that of sched_next.
- */
-bool sched_hand_over(struct sched *s, const struct inventory *inv, uint64_t id, uint64_t gpus,
-                     struct now now, struct sched_decision *ret);
+enum replica_excess {
+    REPLICA_WITHIN_LIMIT = 0,
+    REPLICA_IN_EXCESS, /* it keeps no place */
+    REPLICA_IN_THE_WAY /* and a job would start if the replicas left that GPU */
+};
+/* Says whether the placement is on the excess GPU, as of the last review. */
+enum replica_excess sched_replica_excess(const struct sched *s, const struct placement *p);
+
+/* The limit on service GPUs, if it alone keeps a further replica from a free placement; else 0. */
+uint32_t sched_limit_idles_gpu(struct sched *s, const struct inventory *inv,
+                               const struct sched_job *job, const struct replica_hints *hints,
+                               struct now now);
 
 /*
  * Explains a replica as if it were submitted now: WHY_NEXT if it would start. Otherwise

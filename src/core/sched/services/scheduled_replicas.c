@@ -83,25 +83,17 @@ bool sched_reserve_replicas(struct sched *s, const struct sched_job *job,
 /* ---- placement ---- */
 
 /* A replica and its successor count once. */
-static bool has_successor(const struct sched *s, const struct replica *r)
-{
-    for (const struct entry *e = s->runs; e; e = e->right) {
-        const struct replica *other = e->group->query->replica;
-        if (other && other->job_id > r->job_id && other->number == r->number && !e->run->leaving &&
-            window_holders_equal(&other->user.holder, &r->user.holder))
-            return true;
-    }
-    return false;
-}
-
 static uint32_t count_running(const struct sched *s, const struct window_holder *service)
 {
     uint32_t n = 0;
     for (const struct entry *e = s->runs; e; e = e->right) {
         const struct replica *r = e->group->query->replica;
         n += r && e->run->place.count && !e->run->leaving &&
-             window_holders_equal(&r->user.holder, service) && !has_successor(s, r);
+             window_holders_equal(&r->user.holder, service) && !replica_has_successor(s, r);
     }
+    for (size_t i = 0; i < s->windows.count; i++) /* the replicas that are away have their places */
+        n += s->windows.list[i].holder.place &&
+             strcmp(s->windows.list[i].holder.name, service->name) == 0;
     return n;
 }
 

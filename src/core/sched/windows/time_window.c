@@ -17,6 +17,8 @@ void time_windows_done(struct time_windows *all)
 
 bool window_holders_equal(const struct window_holder *a, const struct window_holder *b)
 {
+    if (a->place != b->place)
+        return false;
     return a->kind == b->kind && a->booking == b->booking && a->later == b->later &&
            strcmp(a->name, b->name) == 0;
 }
@@ -102,8 +104,18 @@ void sched_set_maintenance(struct sched *s, const struct sched_maintenance *list
 
 /* ---- whom a window blocks ---- */
 
+bool time_window_is_place_for(const struct time_window *w, const struct window_user *user)
+{
+    if (!w->holder.place || !user || user->holder.kind != WINDOW_SERVICE)
+        return false;
+    bool offered = user->in_turn || (w->lent && user->first_replica);
+    return (offered && user->owner == w->owner) || strcmp(w->holder.name, user->holder.name) == 0;
+}
+
 static bool is_exempt(const struct time_window *w, const struct window_user *user)
 {
+    if (w->holder.place)
+        return time_window_is_place_for(w, user);
     if (user && w->holder.kind == WINDOW_BOOKING &&
         (user->ignores_bookings || (user->passes_us && user->passes_us <= w->gap_us)))
         return true;

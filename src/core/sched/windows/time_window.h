@@ -10,6 +10,7 @@
  *     holder         keeps                                 set by
  *     maintenance    one GPU, which nobody may use         sched_set_maintenance
  *     a service      the placement of a scheduled replica  services/scheduled_replicas.c
+ *     a service      the place of a replica that is away   services/kept_places.c
  *     a booking      its placement, for one occurrence     bookings/booking_windows.c
  *
  * A new kind of holder needs a window_kind, a window_user for its jobs, and a call of
@@ -28,6 +29,7 @@ struct window_holder {
     char name[JOB_ACCOUNT_MAX + 1]; /* "" for maintenance */
     bool later;       /* an occurrence after the present one, which its jobs may not use yet */
     uint32_t booking; /* the ID of a booking */
+    uint64_t place;   /* tells the kept places of a service apart; 0: it is none */
 };
 
 /* How windows apply to a job. NULL stands for an ordinary job, to which all of them do. */
@@ -39,6 +41,9 @@ struct window_user {
     bool ignores_bookings;
     int64_t passes_us;  /* it fits between occurrences that are this far apart; 0: unknown */
     int64_t nominal_us; /* windows that begin later after its start do not count; 0: all do */
+    bool first_replica; /* its service has no other on a GPU, so it may use a lent place */
+    bool in_turn;       /* in a forecast: the owner's other services have left their places */
+    uid_t owner;        /* of that service */
     bool yields;        /* it has no --time, so neither do reservations behind such windows */
 };
 
@@ -49,6 +54,10 @@ struct time_window {
         gap_us; /* it stands for many occurrences with this much time between them; 0: for one */
     struct node_need rests; /* booking_rests_need at its start, if `rests_known` */
     bool rests_known;
+    /* Only for a kept place; see struct kept_place. */
+    uint32_t number;
+    bool lent;
+    uid_t owner;
 };
 
 struct time_windows {
@@ -84,6 +93,8 @@ bool time_windows_drop_kind(struct sched *s, enum window_kind kind);
 /* Makes the next update check the reservations, and look for earlier starts. */
 void time_windows_changed(struct sched *s);
 
+/* True if the window is a kept place, and `user` may start there. */
+bool time_window_is_place_for(const struct time_window *w, const struct window_user *user);
 /* True if the window keeps a part of the placement. */
 bool time_window_keeps(const struct time_window *w, const struct placement *p);
 /* True if the window keeps `user` from its resources at some time in that period. */

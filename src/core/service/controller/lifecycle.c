@@ -4,7 +4,7 @@
 #define TRIAL_US (3 * CLOCK_MINUTE)
 #define SILENT_TRIED_US (12 * CLOCK_MINUTE) /* the openai client gives up after 10 */
 #define SILENT_US CLOCK_HOUR
-#define LAST_REQUEST_US CLOCK_HOUR /* a WebSocket must not keep a borrowed GPU for ever */
+#define LAST_REQUEST_US CLOCK_HOUR /* a WebSocket must not keep another's place for ever */
 
 static bool is_slow(const struct replica *r)
 {
@@ -104,11 +104,12 @@ static bool decide_loading(struct decision *d, struct replica *r)
 /* Making room for others is no reason to cut a request off: a replica that yields serves again. */
 static bool decide_overdue(struct decision *d, struct replica *r)
 {
-    bool patient = r->seen.open && d->goal->replicas && (!r->seen.move || r->seen.recalled);
+    bool patient = r->seen.open && d->goal->replicas && (!r->seen.move || r->seen.beyond_limit);
     bool yields = r->cause == CAUSE_YIELD && d->state->sleep != SLEEP_ASLEEP;
     if (patient && yields && !replica_partner(d->state, r))
         return decide(d, STEP_READY, r, CAUSE_NONE);
-    if (patient && (yields || r->seen.recalled) && !decision_due(d, r->since_us + LAST_REQUEST_US))
+    if (patient && (yields || r->seen.beyond_limit) &&
+        !decision_due(d, r->since_us + LAST_REQUEST_US))
         return false;
     return decide(d, STEP_STOP, r, r->cause);
 }

@@ -44,7 +44,7 @@ struct replica_observation {
     bool exited;    /* the server has exited or cannot run, though its job may not have ended yet */
     bool irreplaceable; /* its pending successor could not start in its place */
     bool yields;        /* it is to leave its place to another service; set by yield_choose */
-    bool recalled;      /* its last reason to move was that its GPU is borrowed */
+    bool beyond_limit;  /* its last reason to move was the limit on service GPUs */
     enum move_urgency move;
     uint32_t gpu; /* ordinal of its first GPU, once placed */
 

@@ -127,13 +127,6 @@ static bool take_fewest(const struct yield_group *g, size_t wanted, struct candi
     }
     for (size_t i = 0; i < count; i++)
         *list[i].yields = false;
-    /* One may do where several do not, because they would let a larger job start first. */
-    for (size_t i = 1; i < count; i++) {
-        *list[i].yields = true;
-        if (g->has_room(g, wanted))
-            return true;
-        *list[i].yields = false;
-    }
     return false;
 }
 
@@ -236,6 +229,9 @@ static bool give_turn(const struct yield_group *g, size_t wanted, bool requested
         return false;
     for (struct yield_party *p = g->parties; p < g->parties + g->count; p++)
         p->yields = p->yields || has_yielded_to(p->state, r);
+    g->parties[wanted].has_turn = true;
+    if (g->keep_room)
+        g->keep_room(g, wanted);
     return true;
 }
 
@@ -245,21 +241,14 @@ int64_t yield_choose(const struct yield_group *g, int64_t now_us)
     bool any = false, given = false;
     for (struct yield_party *p = g->parties; p < g->parties + g->count; p++)
         any = any || p->goal.may_yield;
+    for (struct yield_party *p = g->parties; p < g->parties + g->count; p++)
+        p->has_turn = false;
     reset(g, true);
-    uint64_t job = 0, blocked_job = 0;
+    uint64_t job = 0;
     for (size_t wanted; any && (wanted = next_wanted(g, job)) < g->count;) {
         const struct controller_state *s = g->parties[wanted].state;
         job = wanted_replica(s)->job_id;
-        bool has_turn = give_turn(g, wanted, s->seen.held, &clock);
-        given |= has_turn;
-        blocked_job = !has_turn && s->seen.held ? job : blocked_job;
-    }
-    job = 0;
-    for (size_t wanted; blocked_job && (wanted = next_wanted(g, job)) < g->count;) {
-        const struct controller_state *s = g->parties[wanted].state;
-        job = wanted_replica(s)->job_id;
-        if (job < blocked_job && !s->seen.held)
-            given |= give_turn(g, wanted, true, &clock);
+        given |= give_turn(g, wanted, s->seen.held, &clock);
     }
     if (!given)
         reset(g, false);

@@ -19,9 +19,7 @@
  * keeps them from spending their time on loading.
  *
  * Until the wanted service has its place, the others take their further replicas out of the queue.
- *
- * A wanted service without requests keeps its place in the queue, and would take the room that is
- * made for a later one. So a request that gets no room counts for the earlier ones too.
+ * The caller keeps the room for it, so that it goes neither to a job nor to another wanted service.
  */
 #ifndef DIVVY_CORE_SERVICE_CONTROLLER_YIELD_H
 #define DIVVY_CORE_SERVICE_CONTROLLER_YIELD_H
@@ -39,6 +37,7 @@ struct yield_party {
     const struct controller_state *state;
     struct service_goal goal; /* its `yield` and `holds_back` are ignored */
     bool yields, holds_back;  /* the result, with `seen.yields` of its replicas */
+    bool has_turn;            /* likewise: it is wanted, and there will be room for it */
 };
 
 struct yield_group {
@@ -47,6 +46,8 @@ struct yield_group {
     /* Would party `wanted` start without the parties and the replicas that have `yields` set? */
     bool (*has_room)(const struct yield_group *g, size_t wanted);
     void *arg;
+    /* It has its turn: keeps that room for it, before the next one is asked. May be NULL. */
+    void (*keep_room)(const struct yield_group *g, size_t wanted);
 };
 
 /* Sets every `yields`. Returns when the result may next change by time alone, or INT64_MAX. */

@@ -5,6 +5,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "core/sched/internal.h"
+#include "core/sched/services/kept_places.h"
 #include "core/sched/services/replica_room.h"
 #include "core/sched/services/sched_services.h"
 
@@ -198,57 +200,53 @@ static void by_default_other_services_cannot_lock_a_new_one_out(void **state)
     assert_gpus(3, "-");
 }
 
-static void start_borrower(uint64_t id, struct request r)
+static const struct replica_hints model_hints = { .takes_turns = true };
+
+static enum replica_excess excess_of(uint32_t ordinal)
 {
-    (void)sched_review_waiting_jobs(queue, inv.now.boot_us);
-    start_hinted(id, 1, r, (struct replica_hints){ .may_borrow = true });
+    struct placement_item item = { .kind = ALLOCATION_GPU, .ordinal = ordinal };
+    sched_review_service_limit(queue, &inv, now);
+    return sched_replica_excess(queue, &(struct placement){ .items = &item, .count = 1 });
 }
 
-static void the_last_gpu_is_borrowed_until_a_job_needs_it(void **state)
+static void a_model_beyond_the_limit_leaves_only_for_a_job_that_then_starts(void **state)
+{
+    (void)state;
+    begin(2, 2);
+    start_service("large", 1, 1, ask_gpus(1));
+    start_hinted(2, 1, ask_gpus(1), model_hints);
+    assert_int_equal(excess_of(1), REPLICA_WITHIN_LIMIT);
+    struct sched_policy by_default = policy_with(0);
+    sched_set_policy(queue, &by_default, now);
+    submit(3, ask_gpus(2), CLOCK_HOUR);
+    assert_int_equal(excess_of(1), REPLICA_IN_EXCESS);
+    submit(4, ask_gpus(1), CLOCK_HOUR);
+    assert_int_equal(excess_of(1), REPLICA_IN_THE_WAY);
+    assert_int_equal(excess_of(0), REPLICA_WITHIN_LIMIT);
+}
+
+static void an_update_on_a_further_gpu_is_not_beyond_the_limit(void **state)
+{
+    (void)state;
+    begin(2, 0);
+    start_hinted(1, 1, ask_gpus(1), model_hints);
+    start_hinted(2, 1, ask_gpus(1), model_hints);
+    submit(3, ask_gpus(1), CLOCK_HOUR);
+    assert_gpus(1, "01-");
+    assert_int_equal(excess_of(1), REPLICA_WITHIN_LIMIT);
+}
+
+static void a_model_never_takes_the_last_gpu_and_the_limit_is_named(void **state)
 {
     (void)state;
     begin(2, 0);
     start_service("large", 1, 1, ask_gpus(1));
-    start_borrower(2, slice("2g.20gb"));
-    start_service("lasting", 3, 1, slice("2g.20gb"));
-    submit(4, slice("3g.40gb"), CLOCK_HOUR);
-    submit(5, slice("3g.40gb"), CLOCK_HOUR);
-    assert_gpus(1, "01-1-");
-    assert_true(sched_review_waiting_jobs(queue, inv.now.boot_us));
-    assert_false(sched_replica_is_recalled(queue, &inv, 2));
-    submit(6, ask_gpus(1), CLOCK_HOUR);
-    assert_true(sched_replica_is_recalled(queue, &inv, 2));
-    assert_false(sched_replica_is_recalled(queue, &inv, 1));
-    start_borrower(7, slice("2g.20gb")); /* its successor */
-    assert_gpus(7, "-");
-}
-
-static void a_borrower_keeps_no_lasting_service_from_starting(void **state)
-{
-    (void)state;
-    begin(2, 0);
-    start_borrower(1, ask_gpus(1));
-    start_service("lasting", 2, 1, ask_gpus(1));
+    start_hinted(2, 1, ask_gpus(1), model_hints);
+    assert_gpus(1, "0-");
+    struct sched_job next = job_of(0, "chat", 1, ask_gpus(1));
+    assert_int_equal(sched_limit_idles_gpu(queue, &inv, &next, &model_hints, now), 1);
     submit(3, ask_gpus(1), CLOCK_HOUR);
-    assert_gpus(1, "01-");
-    assert_true(sched_review_waiting_jobs(queue, inv.now.boot_us));
-    assert_true(sched_replica_is_recalled(queue, &inv, 1));
-}
-
-static void nothing_is_borrowed_beyond_a_chosen_limit_or_while_a_job_waits(void **state)
-{
-    for (uint32_t limit = 0; limit < 2; limit++) {
-        begin(2, limit);
-        start_service("large", 1, 1, ask_gpus(1));
-        submit(2, ask_gpus(2), CLOCK_HOUR);
-        start_borrower(3, ask_gpus(1));
-        assert_gpus(1, "0--");
-        sched_hold(queue, 2, INT64_MAX);
-        assert_true(sched_review_waiting_jobs(queue, inv.now.boot_us));
-        cycle();
-        assert_gpus(3, limit ? "-" : "1");
-        (void)end_server(state);
-    }
+    assert_int_equal(sched_limit_idles_gpu(queue, &inv, &next, &model_hints, now), 0);
 }
 
 static void jobs_on_the_service_gpus_are_no_reason_to_take_another(void **state)
@@ -424,8 +422,6 @@ static void only_limits_on_running_jobs_apply_to_replicas(void **state)
     assert_starts(1, 2);
     assert_int_equal(why(3).why, WHY_LIMIT);
     assert_int_equal(probe(4, slice("1g.10gb")).why, WHY_LIMIT);
-    struct sched_decision d;
-    assert_false(sched_hand_over(queue, &inv, 3, 1, now, &d));
     pass(CLOCK_HOUR);
     assert_true(sched_usage(queue, "lab", 1001, now) > 0.28 * CLOCK_HOUR);
 }
@@ -457,26 +453,106 @@ static void a_failing_replica_queues_in_the_lowest_tier(void **state)
     assert_int_equal(why(3).tier, 5);
     assert_true(sched_set_replica_hints(queue, 3, &(struct replica_hints){ .lowest_tier = true }));
     end(1);
-    struct sched_decision d;
-    assert_false(sched_hand_over(queue, &inv, 3, 1, now, &d));
     cycle();
     assert_starts(1, 2);
 }
 
-static void a_successor_takes_over_ahead_of_the_queue_but_only_there(void **state)
+/* ---- kept places ---- */
+
+static void keep_place(const char *service, struct request r, const struct kept_place *place)
+{
+    struct sched_job j = job_of(0, service, 1, r);
+    (void)sched_keep_places(queue, &inv, &j, place, place != NULL, now);
+}
+
+/* Ends the job, a replica of "chat", and keeps its placement. */
+static void end_and_keep(uint64_t id, struct request r, struct kept_place place)
+{
+    AUTO(placement) struct placement was = { .items = NULL };
+    placement_copy(&entries_get(&queue->entries, id)->run->place, &was);
+    end(id);
+    place.placement = &was;
+    keep_place("chat", r, &place);
+    cycle();
+}
+
+static void a_kept_place_waits_for_its_replica_and_ends_with_its_start(void **state)
+{
+    const struct request requests[] = { ask_gpus(1), slice("7g.80gb"), memory(20) };
+    for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
+        bool shared = requests[i].kind == REQUEST_BY_SIZE;
+        begin(!shared, 0);
+        if (shared)
+            inventory_add(&inv, gpu_model_rtx4090())->mode = MODE_SHARED;
+        start_service("chat", 1, 1, requests[i]);
+        submit(2, requests[i], CLOCK_MINUTE);
+        end_and_keep(1, requests[i], (struct kept_place){ .number = 1 });
+        assert_says(2, "reserved for service chat");
+        start_hinted(3, 1, requests[i], no_hints);
+        end(3);
+        cycle();
+        assert_starts(1, 3, 2);
+        (void)end_server(state);
+    }
+}
+
+static void a_replica_passes_the_untimed_reservation_of_its_place(void **state)
 {
     (void)state;
-    struct sched_decision d;
-    begin(2, 2);
-    start_service("chat", 1, 2, ask_gpus(1));
-    submit(3, ask_gpus(1), CLOCK_HOUR);
-    add(job_of(4, "chat", 2, ask_gpus(1)));
-    end(2);
-    assert_false(sched_hand_over(queue, &inv, 4, replica_gpu_bit(0), now, &d));
-    assert_false(sched_hand_over(queue, &inv, 3, replica_gpu_bit(1), now, &d));
-    assert_true(sched_hand_over(queue, &inv, 4, replica_gpu_bit(1), now, &d));
-    assert_int_equal(d.place.items[0].ordinal, 1);
-    sched_decision_done(&d);
+    begin(1, 0);
+    start_service("chat", 1, 1, slice("3g.40gb"));
+    submit(2, slice("3g.40gb"), 0);
+    submit(3, slice("3g.40gb"), 0);
+    assert_int_equal(why(3).why, WHY_RESERVED);
+    end_and_keep(1, slice("3g.40gb"), (struct kept_place){ .number = 1 });
+    start_hinted(4, 1, slice("3g.40gb"), no_hints);
+    assert_starts(1, 2, 4);
+}
+
+static void a_kept_place_counts_against_its_owners_limits(void **state)
+{
+    (void)state;
+    struct limits each = LIMITS_NONE;
+    each.running = 1;
+    begin(2, 0);
+    sched_set_limits(queue, NULL, &each);
+    start_service("chat", 1, 1, ask_gpus(1));
+    submit(2, ask_gpus(1), CLOCK_HOUR);
+    end_and_keep(1, ask_gpus(1), (struct kept_place){ .number = 1, .limited = true });
+    assert_int_equal(why(2).why, WHY_LIMIT);
+    keep_place("chat", ask_gpus(1), NULL);
+    cycle();
+    assert_starts(1, 2);
+}
+
+static void a_lent_place_goes_only_to_a_first_replica_of_the_owner(void **state)
+{
+    (void)state;
+    begin(1, 0);
+    start_service("chat", 1, 1, ask_gpus(1));
+    end_and_keep(1, ask_gpus(1), (struct kept_place){ .number = 1, .lent = true });
+    for (uint64_t id = 2; id <= 4; id++) {
+        struct sched_job j = job_of(id, "coder", 1, ask_gpus(1));
+        j.uid += id == 2;
+        add(j);
+        (void)sched_set_replica_hints(queue, id, &(struct replica_hints){ .first = id != 3 });
+        cycle();
+    }
+    assert_starts(1, 4);
+}
+
+static void a_waking_replica_follows_the_reserved_job_and_passes_the_others(void **state)
+{
+    (void)state;
+    begin(1, 0);
+    for (uint64_t id = 1; id <= 4; id++)
+        submit(id, ask_gpus(1), CLOCK_HOUR);
+    start_hinted(5, 1, ask_gpus(1), (struct replica_hints){ .next_in_line = true });
+    for (uint64_t id = 1; id <= 2; id++) {
+        end(id);
+        cycle();
+    }
+    assert_starts(1, 2, 5);
 }
 
 static void a_probe_tells_when_there_is_room_and_changes_nothing(void **state)
@@ -534,7 +610,7 @@ static void begin_shared(void)
     inventory_add(&inv, gpu_model_rtx4090())->mode = MODE_SHARED;
 }
 
-static void a_forecast_gives_freed_memory_to_earlier_jobs_first(void **state)
+static void a_forecast_passes_jobs_without_a_reservation(void **state)
 {
     (void)state;
     begin_shared();
@@ -544,7 +620,7 @@ static void a_forecast_gives_freed_memory_to_earlier_jobs_first(void **state)
     assert_int_equal(room_without(memory(16), 1, 1, false), ROOM_NONE);
     submit(3, memory(20), CLOCK_HOUR); /* it fits only without both */
     assert_int_equal(room_without(memory(10), 1, 1, false), ROOM_NOW);
-    assert_int_equal(room_without(memory(10), 1, 2, false), ROOM_TAKEN);
+    assert_int_equal(room_without(memory(10), 1, 2, false), ROOM_NOW);
     assert_int_equal(room_without(memory(10), 1, 2, true), ROOM_NOW);
     cycle();
     assert_starts(1, 2);
@@ -558,7 +634,7 @@ static void a_forecast_passes_no_reserved_start(void **state)
     submit(2, memory(12), CLOCK_HOUR);
     submit(3, memory(18), CLOCK_HOUR);
     assert_int_equal(why(3).why, WHY_RESERVED);
-    assert_int_equal(room_without(memory(8), 1, 1, false), ROOM_TAKEN);
+    assert_int_equal(room_without(memory(8), 1, 1, false), ROOM_LATER);
     assert_int_equal(room_without(memory(4), 1, 1, false), ROOM_NOW);
 }
 
@@ -643,9 +719,11 @@ int main(void)
         cmocka_unit_test_teardown(by_default_one_of_two_gpus_stays_free_and_a_single_one_is_used,
                                   end_server),
         cmocka_unit_test_teardown(by_default_other_services_cannot_lock_a_new_one_out, end_server),
-        cmocka_unit_test_teardown(the_last_gpu_is_borrowed_until_a_job_needs_it, end_server),
-        cmocka_unit_test_teardown(a_borrower_keeps_no_lasting_service_from_starting, end_server),
-        cmocka_unit_test(nothing_is_borrowed_beyond_a_chosen_limit_or_while_a_job_waits),
+        cmocka_unit_test_teardown(a_model_beyond_the_limit_leaves_only_for_a_job_that_then_starts,
+                                  end_server),
+        cmocka_unit_test_teardown(an_update_on_a_further_gpu_is_not_beyond_the_limit, end_server),
+        cmocka_unit_test_teardown(a_model_never_takes_the_last_gpu_and_the_limit_is_named,
+                                  end_server),
         cmocka_unit_test_teardown(jobs_on_the_service_gpus_are_no_reason_to_take_another,
                                   end_server),
         cmocka_unit_test_teardown(
@@ -666,11 +744,17 @@ int main(void)
         cmocka_unit_test_teardown(only_limits_on_running_jobs_apply_to_replicas, end_server),
         cmocka_unit_test_teardown(replicas_are_not_long_jobs, end_server),
         cmocka_unit_test_teardown(a_failing_replica_queues_in_the_lowest_tier, end_server),
-        cmocka_unit_test_teardown(a_successor_takes_over_ahead_of_the_queue_but_only_there,
+        cmocka_unit_test(a_kept_place_waits_for_its_replica_and_ends_with_its_start),
+        cmocka_unit_test_teardown(a_replica_passes_the_untimed_reservation_of_its_place,
+                                  end_server),
+        cmocka_unit_test_teardown(a_kept_place_counts_against_its_owners_limits, end_server),
+        cmocka_unit_test_teardown(a_lent_place_goes_only_to_a_first_replica_of_the_owner,
+                                  end_server),
+        cmocka_unit_test_teardown(a_waking_replica_follows_the_reserved_job_and_passes_the_others,
                                   end_server),
         cmocka_unit_test_teardown(a_probe_tells_when_there_is_room_and_changes_nothing, end_server),
         cmocka_unit_test_teardown(room_is_kept_from_jobs_that_would_run_into_it, end_server),
-        cmocka_unit_test_teardown(a_forecast_gives_freed_memory_to_earlier_jobs_first, end_server),
+        cmocka_unit_test_teardown(a_forecast_passes_jobs_without_a_reservation, end_server),
         cmocka_unit_test_teardown(a_forecast_passes_no_reserved_start, end_server),
         cmocka_unit_test_teardown(a_replica_has_no_room_in_its_own_place_on_a_closed_gpu,
                                   end_server),

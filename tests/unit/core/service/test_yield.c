@@ -208,7 +208,7 @@ static void only_a_stop_or_a_fault_cuts_a_request_off_when_making_room(void **st
     const struct {
         enum replica_cause cause;
         enum move_urgency move;
-        bool recalled, stopped;
+        bool beyond_limit, stopped;
         int minutes;
         enum replica_state then;
     } cases[] = {
@@ -230,7 +230,7 @@ static void only_a_stop_or_a_fault_cuts_a_request_off_when_making_room(void **st
         (void)controller_apply(&w->state, &step, w->now_us);
         r->seen.open = 1;
         r->seen.move = cases[i].move;
-        r->seen.recalled = cases[i].recalled;
+        r->seen.beyond_limit = cases[i].beyond_limit;
         w->goal.replicas = cases[i].stopped ? 0 : 3;
         w->goal.holds_back = true;
         step = controller_next(&w->state, &w->goal, then_us, &wake_us);
