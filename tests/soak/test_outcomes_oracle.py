@@ -4,7 +4,7 @@ from math import inf
 import pytest
 
 from .outcomes import oracle
-from .outcomes.known_faults import KNOWN_FAULTS
+from .outcomes.known_faults import KNOWN_FAULTS, KnownFault
 from .outcomes.record import Job, Record, Request, Run, Sample, Service, Window
 from .outcomes.runner import judge
 from .outcomes.scenes import SCENES
@@ -189,7 +189,9 @@ def test_a_service_may_take_a_while_to_return(record):
     assert problems(record) == ""
 
 
-def test_a_known_fault_is_reported_when_its_scene_no_longer_shows_it(record):
+def test_a_known_fault_is_reported_when_its_scene_no_longer_shows_it(record, request):
+    KNOWN_FAULTS.append(KnownFault("example", SCENES[0].name, ("refused",), object, lambda *_: True))
+    request.addfinalizer(KNOWN_FAULTS.pop)
     for fault in KNOWN_FAULTS:
         assert fault.scene in [scene.name for scene in SCENES]
         assert f"'{fault.name}' no longer fails; remove it from known_faults.py" in judge(record, fault.scene).problems

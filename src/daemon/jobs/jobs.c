@@ -234,6 +234,8 @@ int jobs_load(struct daemon *d, struct err *e)
     d->jobs->host_memory_bytes = host_memory_bytes(d->paths.driver_root);
     node_policy(d, &policy);
     policy.dominant_charge = policy.dominant_charge && !d->personal;
+    if (d->personal && !policy.service_gpus)
+        policy.service_gpus = UINT32_MAX; /* there is nobody to leave GPUs to */
     d->sched = sched_new(&policy);
     policy_load(d->sched, &d->config);
     uint32_t gpus = 0; /* jobs that have ended meanwhile are charged before the first snapshot */
