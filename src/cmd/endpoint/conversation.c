@@ -36,7 +36,7 @@ static void begin_string(struct conversation_reader *r)
 {
     r->in_string = true;
     r->string = (struct conversation_word){ .len = 0 };
-    r->string_hash = HASH_INIT;
+    r->string_hash = (struct conversation_hash){ .value = HASH_INIT };
 }
 
 static void extend(struct conversation_word *word, const char *data, size_t len)
@@ -44,6 +44,33 @@ static void extend(struct conversation_word *word, const char *data, size_t len)
     size_t fits = MIN_OF(len, sizeof word->text - 1 - word->len);
     memcpy(word->text + word->len, data, fits);
     word->len += fits;
+}
+
+static void mix_word(struct conversation_hash *h, const char *bytes)
+{
+    uint64_t word;
+    memcpy(&word, bytes, sizeof word);
+    h->value = hash_mix(h->value, word);
+}
+
+static void add_to_hash(struct conversation_hash *h, const char *p, size_t len)
+{
+    for (const char *end = p + len; p < end;) {
+        if (!h->rest_len && (size_t)(end - p) >= sizeof h->rest) {
+            mix_word(h, p);
+            p += sizeof h->rest;
+            continue;
+        }
+        h->rest[h->rest_len] = *p++;
+        h->rest_len = (h->rest_len + 1) % sizeof h->rest;
+        if (!h->rest_len)
+            mix_word(h, h->rest);
+    }
+}
+
+static uint64_t finish_hash(const struct conversation_hash *h)
+{
+    return hash_add(h->value, h->rest, h->rest_len);
 }
 
 /* Whether the byte at `at` is escaped. `escaped` says so of the one at `from`. */
@@ -65,7 +92,7 @@ static const char *read_string(struct conversation_reader *r, const char *p, con
     size_t len = (size_t)((closes ? quote : next) - p);
     extend(&r->string, p, len);
     if (r->in_messages || names_messages(r))
-        r->string_hash = hash_add(r->string_hash, p, len);
+        add_to_hash(&r->string_hash, p, len);
     r->escaped = is_escaped(p, next, r->escaped);
     r->in_string = !closes;
     r->after_string = closes;
@@ -77,13 +104,13 @@ static const char *read_string(struct conversation_reader *r, const char *p, con
 static void take_value(struct conversation_reader *r)
 {
     if (names_messages(r)) { /* the short form of one user message */
-        r->found.opening = hash_mix(0, r->string_hash);
+        r->found.opening = hash_mix(0, finish_hash(&r->string_hash));
         r->done = true;
     }
     if (r->depth == IN_MESSAGE && is(&r->key, "role"))
         r->role = r->string;
     if (r->in_messages && !names_markup(&r->key))
-        r->hash = hash_mix(r->hash, r->string_hash);
+        r->hash = hash_mix(r->hash, finish_hash(&r->string_hash));
 }
 
 static void end_message(struct conversation_reader *r)

@@ -34,6 +34,13 @@ struct conversation_word {
     size_t len;
 };
 
+/* Of a JSON string, eight bytes at a time. */
+struct conversation_hash {
+    uint64_t value;
+    char rest[sizeof(uint64_t)];
+    size_t rest_len;
+};
+
 /* Starts as all zeros. */
 struct conversation_reader {
     struct conversation found; /* from the messages that are complete so far */
@@ -42,7 +49,8 @@ struct conversation_reader {
     bool done, in_string, escaped, after_string, in_messages;
     unsigned depth, later_messages;
     struct conversation_word string, key, role;
-    uint64_t string_hash, hash;
+    struct conversation_hash string_hash;
+    uint64_t hash;
 };
 
 /*
