@@ -2096,7 +2096,7 @@ components:
         directory: {type: string, description: It has the links 1.sock to 12.sock}
         endpoint: {$ref: "#/components/schemas/ServiceEndpoint"}
         replicas: {type: array, items: {$ref: "#/components/schemas/Replica"}}
-        warning: {type: string, description: "Only in the response to a change, if replicas take whole GPUs although they ask for less"}
+        warning: {type: string, description: "Only in the response to a change, with one warning on each line, as when replicas take whole GPUs although they ask for less"}
         reason: {type: string, nullable: true, description: "Explains the state, or warns of replicas on one GPU; only for the owner and operators"}
         spec: {nullable: true, allOf: [{$ref: "#/components/schemas/ServiceSpec"}], description: Only for the owner and operators}
     Services:

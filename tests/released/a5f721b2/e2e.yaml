@@ -82,3 +82,15 @@
   cause: Ollama's preset turns Vulkan off, through which it could reach the GPUs of other jobs.
   replace:
     - [test_service_definitions, '"OLLAMA_KEEP_ALIVE=-1"]', '"OLLAMA_KEEP_ALIVE=-1", "OLLAMA_VULKAN=0"]']
+
+- class: corrected
+  cause: Models exchange their place directly, so a waiting job no longer keeps them from swapping.
+  replace:
+    - [test_service_waking, 'def test_no_model_yields_memory_that_a_reserved', 'def no_model_yields_memory_that_a_reserved']
+    - [test_service_waking, 'def test_a_job_that_keeps_models_from_yielding', 'def a_job_that_keeps_models_from_yielding']
+
+- class: corrected
+  cause: Models no longer borrow the last GPU, which made them and jobs stop for starts that did not follow.
+  replace:
+    - [test_service_waking, 'def test_a_second_model_borrows', 'def a_second_model_borrows']
+    - [test_service_waking, 'def test_a_lease_or_booking_recalls', 'def a_lease_or_booking_recalls']

@@ -133,3 +133,9 @@
   cause: Ollama's preset turns Vulkan off, through which it could reach the GPUs of other jobs.
   replace:
     - [test_service_definitions, '"OLLAMA_KEEP_ALIVE=-1"]', '"OLLAMA_KEEP_ALIVE=-1", "OLLAMA_VULKAN=0"]']
+
+- class: corrected
+  cause: Models exchange their place directly, so a waiting job no longer keeps them from swapping.
+  replace:
+    - [test_service_waking, 'def test_no_model_yields_memory_that_a_reserved', 'def no_model_yields_memory_that_a_reserved']
+    - [test_service_waking, 'def test_a_job_that_keeps_models_from_yielding', 'def a_job_that_keeps_models_from_yielding']
