@@ -162,7 +162,7 @@ static const struct row table[] = {
       "run the job again if it fails, up to N times (at most 100); each task of an array counts "
       "separately" },
     { "max-failures", 0, "N", OPT_PLAIN, "max_failures",
-      "hold the pending jobs of a sweep when N of its jobs have failed" },
+      "hold the pending jobs of a sweep when N of its jobs have failed", NOT_FOR_RUN },
     { "append", 0, NULL, OPT_PLAIN, "append", "append to the output file instead of replacing it",
       OUTPUT_FILE },
     { "on-start", 0, "COMMAND", OPT_PLAIN, "on_start",

@@ -46,43 +46,34 @@ static bool is_current(const struct daemon *d, uint64_t peer)
     return j && !job_state_ended(j->state);
 }
 
-/* Returns the task's new entry. */
-static uint64_t check_task(struct dependency_judge *judge, struct job *j)
+static uint64_t entry_of(const struct dependency_verdict *v)
 {
-    int64_t index = j->array_id ? (int64_t)j->array_index : -1;
-    struct dependency_verdict v = dependency_judge_task(judge, index);
-    if (v.status == DEPEND_WAITS) {
-        eligibility_mark_awaited(j->daemon, v.awaited);
-        return v.awaited;
-    }
-    if (v.status == DEPEND_MET) {
-        j->awaits_peer = false;
-        eligibility_on_hold_change(j);
-        return PEER_MET;
-    }
-    if (!j->waits->keep_invalid) {
-        auto_free char *why = dependency_never_text(&v.item);
-        eligibility_drop_unsatisfiable(j, why);
-    }
-    return PEER_NEVER;
+    if (v->status == DEPEND_WAITS)
+        return v->awaited;
+    return v->status == DEPEND_MET ? PEER_MET : PEER_NEVER;
 }
 
-void corresponding_check(struct daemon *d, struct eligibility *w)
+struct job *corresponding_next(struct eligibility *w, struct dependency_judge *judge, size_t *at,
+                               struct dependency_verdict *ret)
 {
     if (!has_corresponding(w))
-        return;
-    struct dependency_judge judge = { .daemon = d, .list = &w->depend, .only_corresponding = true };
+        return NULL;
     if (!w->peers)
         w->peers = mem_new(task_count(w) * sizeof *w->peers);
-    for (size_t i = 0; i < task_count(w); i++) {
-        struct job *j = jobs_find(d, w->id + i);
-        if (!j || job_state_ended(j->state)) /* perhaps cancelled; a rerun needs the dependency */
-            w->peers[i] = w->peers[i] == PEER_MET ? PEER_MET : PEER_NEVER;
-        else if (j->state != JOB_PENDING || !j->awaits_peer)
-            w->peers[i] = PEER_MET;
-        else if (!is_current(d, w->peers[i]))
-            w->peers[i] = check_task(&judge, j);
+    while (*at < task_count(w)) {
+        uint64_t *peer = &w->peers[*at];
+        struct job *j = jobs_find(judge->daemon, w->id + (*at)++);
+        if (!j || job_state_ended(j->state)) { /* if cancelled, a rerun needs the dependency */
+            *peer = *peer == PEER_MET ? PEER_MET : PEER_NEVER;
+        } else if (j->state != JOB_PENDING || !j->awaits_peer) {
+            *peer = PEER_MET;
+        } else if (!is_current(judge->daemon, *peer)) {
+            *ret = dependency_judge_task(judge, j->array_id ? (int64_t)j->array_index : -1);
+            *peer = entry_of(ret);
+            return j;
+        }
     }
+    return NULL;
 }
 
 enum depend_status corresponding_status(const struct eligibility *w)

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "base/log.h"
 #include "base/macros.h"
@@ -85,18 +84,6 @@ struct dependency_verdict dependency_judge_task(struct dependency_judge *judge, 
             all = v;
     }
     return all;
-}
-
-void dependencies_on_rerun(struct daemon *d)
-{
-    struct eligibility *w;
-    for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));) {
-        if (!w->keep_invalid)
-            continue;
-        free(take_ptr(w->never));
-        free(take_ptr(w->peers));
-        eligibility_invalidate(d, w);
-    }
 }
 
 char *dependency_never_text(const struct depend *item)

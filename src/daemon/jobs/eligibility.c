@@ -299,7 +299,7 @@ static void invalidate_dependents(const struct job *j)
 }
 
 /* Called whenever a dependency is evaluated. One that is still to be evaluated is stale anyway. */
-void eligibility_mark_awaited(struct daemon *d, uint64_t id)
+static void mark_awaited(struct daemon *d, uint64_t id)
 {
     if (jobs_find(d, id) || eligibility_of(d, id))
         map_put(&d->jobs->awaited, id, d); /* only its presence matters */
@@ -312,6 +312,18 @@ void eligibility_on_state_change(struct job *j)
         invalidate_dependents(j);
     if (job_state_ended(j->state))
         drop_slot(j);
+}
+
+void dependencies_on_rerun(struct daemon *d)
+{
+    struct eligibility *w;
+    for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));) {
+        if (!w->keep_invalid)
+            continue;
+        free(take_ptr(w->never));
+        free(take_ptr(w->peers));
+        eligibility_invalidate(d, w);
+    }
 }
 
 /* ---- evaluation per submission ---- */
@@ -401,10 +413,10 @@ static enum depend_status evaluate_item(struct daemon *d, struct eligibility *w,
     struct err e = ERR_INIT;
     if (item->kind == DEPEND_SINGLETON) {
         w->blocker = find_singleton_blocker(d, w);
-        eligibility_mark_awaited(d, w->blocker);
+        mark_awaited(d, w->blocker);
         return w->blocker ? DEPEND_WAITS : DEPEND_MET;
     }
-    eligibility_mark_awaited(d, item->id);
+    mark_awaited(d, item->id);
     if (item->kind == DEPEND_AFTERCORR)
         return corresponding_status(w);
     if (dependency_count(d, item, &facts, &e) < 0) {
@@ -412,7 +424,7 @@ static enum depend_status evaluate_item(struct daemon *d, struct eligibility *w,
         return DEPEND_WAITS;
     }
     item->rerun_id = facts.reruns ? facts.last_live : 0;
-    eligibility_mark_awaited(d, item->rerun_id);
+    mark_awaited(d, item->rerun_id);
     enum depend_status answer = depend_evaluate_with_delay(item, &facts, clock_now().wall_us);
     if (answer == DEPEND_WAITS && item->due_wall_us && item->due_wall_us < d->jobs->next_wall_us)
         d->jobs->next_wall_us = item->due_wall_us;
@@ -462,7 +474,7 @@ static void drop(struct job *j, const struct reason_clause *cause)
     (void)job_transition(j, JOB_EV_DROP, &why); /* a failed write reloads the state */
 }
 
-void eligibility_drop_unsatisfiable(struct job *j, const char *why)
+static void drop_unsatisfiable(struct job *j, const char *why)
 {
     struct reason_clause never = { .code = REASON_NEVER };
     text_fit(never.text, sizeof never.text, why);
@@ -480,7 +492,26 @@ static void on_unsatisfiable(struct daemon *d, struct eligibility *w, char *take
     for (size_t i = 0; i < task_count(w); i++) {
         struct job *j = task_at(d, w, i);
         if (j && j->state == JOB_PENDING)
-            eligibility_drop_unsatisfiable(j, why);
+            drop_unsatisfiable(j, why);
+    }
+}
+
+/* Releases or cancels the tasks whose counterparts have ended. */
+static void check_corresponding(struct daemon *d, struct eligibility *w)
+{
+    struct dependency_judge judge = { .daemon = d, .list = &w->depend, .only_corresponding = true };
+    struct dependency_verdict v;
+    struct job *j;
+    for (size_t i = 0; (j = corresponding_next(w, &judge, &i, &v));) {
+        if (v.status == DEPEND_WAITS) {
+            mark_awaited(d, v.awaited);
+        } else if (v.status == DEPEND_MET) {
+            j->awaits_peer = false;
+            eligibility_on_hold_change(j);
+        } else if (!w->keep_invalid) {
+            auto_free char *why = dependency_never_text(&v.item);
+            drop_unsatisfiable(j, why);
+        }
     }
 }
 
@@ -488,7 +519,7 @@ static void check_dependencies(struct daemon *d, struct eligibility *w)
 {
     struct err e = ERR_INIT;
     char *never = NULL;
-    corresponding_check(d, w);
+    check_corresponding(d, w);
     struct depend_list left = evaluate_all(d, w, &never);
     if (never) {
         depend_list_done(&left);

@@ -101,18 +101,17 @@ void port_release(struct job *j);
 
 /* Schedules `w` for re-evaluation in this loop iteration. */
 void eligibility_invalidate(struct daemon *d, struct eligibility *w);
-/* Dependents are looked for only when a job or array that was marked starts or ends. */
-void eligibility_mark_awaited(struct daemon *d, uint64_t id);
-/* Cancels a pending job whose dependency can never be met. */
-void eligibility_drop_unsatisfiable(struct job *j, const char *why);
 
 /* ---- corresponding_tasks.c ---- */
 
 void corresponding_add_job(struct job *j);
 /* Call when the dependencies were replaced. The caller applies the jobs' eligibility. */
 void corresponding_reset(struct daemon *d, struct eligibility *w);
-/* Releases or cancels the tasks whose counterparts have ended. */
-void corresponding_check(struct daemon *d, struct eligibility *w);
+/* Returns the next task with a new verdict, or NULL at the end. Start with *at = 0. */
+struct dependency_judge;
+struct dependency_verdict;
+struct job *corresponding_next(struct eligibility *w, struct dependency_judge *judge, size_t *at,
+                               struct dependency_verdict *ret);
 /* After that: DEPEND_MET once it is met for every task. */
 enum depend_status corresponding_status(const struct eligibility *w);
 /* The job that a task waits for, or 0; and whether it waits in vain, with --keep-invalid. */
@@ -121,6 +120,9 @@ bool corresponding_is_never(const struct job *j);
 
 /* ---- failure_limit.c ---- */
 
-void failure_limit_on_state_change(const struct job *ended);
+/* If `ended` has failed in a sweep with --max-failures: that sweep's failures so far. Else 0. */
+uint64_t failure_limit_count(const struct job *ended);
+/* Is `j` to be held after that many failures? If so, fills in the reason. */
+bool failure_limit_holds(const struct job *j, uint64_t failed, struct reason *ret);
 
 #endif

@@ -421,6 +421,35 @@ static void use_up_operators_choice(struct job *j)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
+/* Applies --max-failures in the transaction that records the failure. */
+static void hold_failing_sweep(const struct job *ended)
+{
+    struct daemon *d = ended->daemon;
+    uint64_t failed = failure_limit_count(ended);
+    size_t held = 0;
+    struct job *j;
+    if (!failed)
+        return;
+    struct err e = ERR_INIT;
+    struct reason why;
+    for (size_t i = 0; (j = jobs_next(d, &i));) {
+        if (job_sweep_id(&j->facts) != job_sweep_id(&ended->facts) ||
+            !failure_limit_holds(j, failed, &why))
+            continue;
+        if (store_set_hold(d->store, j->id, JOB_HOLD_USER, &e) < 0 ||
+            job_write(j, JOB_PENDING, JOB_PENDING, &why, clock_now(), &e) < 0) {
+            log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+            return;
+        }
+        j->hold = JOB_HOLD_USER;
+        eligibility_on_hold_change(j);
+        api_job_changed(d->api, j->id);
+        held++;
+    }
+    if (held)
+        job_log(ended, LOG_NOTE, "reached --max-failures; pending jobs that are held: %zu", held);
+}
+
 /* Tells those who wait for the job, or keep records of it, about its new state. */
 static void propagate_state(struct job *j)
 {
@@ -430,7 +459,7 @@ static void propagate_state(struct job *j)
     } else if (j->state == JOB_RUNNING || job_state_ended(j->state)) {
         eligibility_on_state_change(j);
         start_retries_on_state_change(j);
-        failure_limit_on_state_change(j);
+        hold_failing_sweep(j);
     }
     if (j->state == JOB_RUNNING)
         start_estimates_on_start(j);
