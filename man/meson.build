@@ -5,6 +5,7 @@ endif
 if kubernetes_found
   install_man('divvy-device-plugin.8', 'divvy-dra-driver.8')
 endif
+install_man('divvy-notify.8')
 install_man('divvy.1', 'divvy-probe.1', 'divvy-service.5', 'divvy.yaml.5', 'divvyd.8', 'layout.5', 'libdivvy.3')
 
 # One page per subcommand, and one for the Slurm-compatible commands.

@@ -405,6 +405,8 @@ static void on_no_driver(void *ctx, const struct err *why)
     if (gpus_set_driver_error(d, why->text)) {
         log_line(LOG_WARN, "%s", why->text);
         gpus_changed(d); /* no GPU accepts jobs now */
+        if (!maintenance_in_progress(d))
+            notify_driver_lost(d->notify, why->text);
     }
     layouts_driver_gone(d);
     maintenance_no_driver(d, why);

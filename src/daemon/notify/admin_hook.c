@@ -98,6 +98,15 @@ void notify_health(struct notify *n, const char *address, const char *state, con
     environment_add(env, "DIVVY_REASON", why);
 }
 
+void notify_driver_lost(struct notify *n, const char *why)
+{
+    char ***env = add_event(n);
+    if (!env)
+        return;
+    environment_add(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_DRIVER));
+    environment_add(env, "DIVVY_REASON", why);
+}
+
 void notify_replica_failed(struct notify *n, const char *service, uint32_t replica, const char *why)
 {
     char ***env = add_event(n);

@@ -8,9 +8,9 @@
 
 const char *notification_kind_name(enum notification_kind kind)
 {
-    static const char *const words[] = { "start",  "end",      "requeue",  "fault",
-                                         "idle",   "identity", "stranger", "health",
-                                         "slices", "memory",   "service",  "time_warning" };
+    static const char *const words[] = { "start",    "end",          "requeue", "fault",  "idle",
+                                         "identity", "stranger",     "health",  "slices", "memory",
+                                         "service",  "time_warning", "driver" };
     return words[kind];
 }
 

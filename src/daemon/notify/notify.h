@@ -36,7 +36,8 @@ enum notification_kind {
     NOTIFICATION_SLICES,
     NOTIFICATION_MEMORY,
     NOTIFICATION_SERVICE,
-    NOTIFICATION_TIME_WARNING
+    NOTIFICATION_TIME_WARNING,
+    NOTIFICATION_DRIVER,
 };
 
 /* A job event. */
@@ -87,6 +88,8 @@ void notify_uuid_change(struct notify *n, const char *address, const char *was, 
 void notify_unmanaged(struct notify *n, const struct unmanaged_notification *s);
 /* The health of a GPU or slice changed, e.g. "gpu1", "sick", "XID 95 …". */
 void notify_health(struct notify *n, const char *address, const char *state, const char *why);
+/* The driver has become unavailable, or the cause of that has changed. */
+void notify_driver_lost(struct notify *n, const char *why);
 /* Another program created ("found") or removed ("gone") slices. `slices` is comma-separated. */
 void notify_slices(struct notify *n, const char *state, const char *slices, const char *why);
 /* A replica of a service, or with `replica` 0 its endpoint, has failed and will start again. */
