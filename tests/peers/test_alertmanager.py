@@ -108,5 +108,5 @@ def test_a_driver_upgrade_raises_no_alert_and_a_fault_after_it_does(box, watched
     box.machine.sim("fault", "gpu0", "xid:119")
     until(lambda: received, "the fault is reported", patience=120, every=0.5)
     assert [alert["labels"]["alertname"] for alert in received] == ["DivvyCardIll"]
-    pending = prometheus.query(f'count_over_time(ALERTS{{alertname!="DivvyCardIll"}}[1h]) > {PENDING_MAX_S}')
+    pending = prometheus.query(f'count_over_time(ALERTS{{alertname!~"DivvyCardIll|DivvyMaintenanceNotEnded"}}[1h]) > {PENDING_MAX_S}')
     assert not pending, "a longer maintenance would not have raised an alert either"

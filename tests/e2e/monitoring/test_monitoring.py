@@ -46,7 +46,7 @@ def test_a_slurm_job_on_a_whole_gpu_is_found_by_its_cgroup(box):
         (cgroup / "cgroup.procs").write_text(str(process.pid))
         box.divvy.configure("dcgm_names: on\ncards: {default: {pool: slurm, mode: whole}}\n")
         divvy = box.divvy.start()
-        for name in ("DCGM_FI_DEV_GPU_UTIL", "divvy_holder_info"):
+        for name in ("DCGM_FI_DEV_GPU_UTIL", "divvy_holder_info", "divvy_holder_memory_used_bytes"):
             found = until(lambda: rows(divvy, name, hpc_job="77"), "the job is named")
             assert [labels["gpu"] for labels, _ in found] == ["1"]
     finally:
