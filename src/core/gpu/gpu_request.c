@@ -6,7 +6,7 @@
 
 #include "core/gpu/gpu_model_match.h"
 #include "core/gpu/compute_instance.h"
-#include "core/gpu/profile_name.h"
+#include "core/gpu/profiles/profile_name.h"
 
 #define GIB (UINT64_C(1) << 30)
 

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "core/gpu/profile_name.h"
+#include "core/gpu/profiles/profile_name.h"
 
 const struct profile *layout_find_profile(const struct gpu_model *b, const char *word,
                                           bool *ret_other)

@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "core/plan/predict_inventory.h"
-#include "core/gpu/profile_name.h"
+#include "core/gpu/profiles/profile_name.h"
 
 #define SEARCH_STEPS 1000u
 #define STARTS 32u /* the bits of an occupancy mask */

@@ -8,7 +8,7 @@
 #include "core/plan/fit_test.h"
 #include "core/sched/long_jobs.h"
 #include "core/sched/internal.h"
-#include "core/gpu/profile_name.h"
+#include "core/gpu/profiles/profile_name.h"
 
 /* ---- scopes ---- */
 

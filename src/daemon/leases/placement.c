@@ -11,7 +11,7 @@
 #include "core/plan/multi_request.h"
 #include "core/sched/sched.h"
 #include "core/messages/reason.h"
-#include "core/gpu/profile_name.h"
+#include "core/gpu/profiles/profile_name.h"
 
 /* Slurm and Kubernetes may lease only the GPUs in their own pool. */
 static bool may_use_pool(const struct lease_request *o, enum gpu_pool pool)

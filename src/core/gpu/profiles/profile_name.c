@@ -1,4 +1,4 @@
-#include "core/gpu/profile_name.h"
+#include "core/gpu/profiles/profile_name.h"
 
 #include <ctype.h>
 #include <stddef.h>

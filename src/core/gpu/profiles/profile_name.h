@@ -4,8 +4,8 @@
  * The size in a name is rounded, and drivers have rounded differently: the H100 NVL's 1g.11gb became
  * 1g.12gb. Layouts, requests and limits keep working across such an upgrade.
  */
-#ifndef DIVVY_CORE_GPU_PROFILE_NAME_H
-#define DIVVY_CORE_GPU_PROFILE_NAME_H
+#ifndef DIVVY_CORE_GPU_PROFILES_PROFILE_NAME_H
+#define DIVVY_CORE_GPU_PROFILES_PROFILE_NAME_H
 
 #include "core/gpu/gpu_model.h"
 
