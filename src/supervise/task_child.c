@@ -470,6 +470,8 @@ static _Noreturn void run_runtime(struct child c)
     if (text_same(file_base_name(c.runtime_argv[0]), "podman"))
         podman_stay_in_job(c.runtime_argv[0], &c.env);
     container_add_python_path(c.spec, c.env, &c.runtime_argv);
+    if (c.client && docker_use_own_rights(c.spec, c.script, &e) < 0)
+        fail_before_exec(&c, 126, e.text);
     pass_script(&c);
     if (c.script == CONTAINER_SCRIPT_FD)
         (void)fcntl(c.script, F_SETFD, 0);

@@ -142,29 +142,6 @@ int docker_reachable(char *const *reach, struct err *e)
     return 0;
 }
 
-/* `access` is S_IWOTH or S_IXOTH. */
-static bool mode_admits_user(const struct jobdir_spec *s, const char *path, mode_t access)
-{
-    struct stat st;
-    if (stat(path, &st) < 0)
-        return false;
-    bool member = st.st_gid == s->gid;
-    for (size_t i = 0; s->groups && i < s->group_count; i++)
-        member |= st.st_gid == s->groups[i];
-    return st.st_mode & (st.st_uid == s->uid ? access << 6 : member ? access << 3 : access);
-}
-
-bool docker_user_has_access(const struct jobdir_spec *s)
-{
-    auto_free char *path = s->docker.socket ? realpath(s->docker.socket, NULL) : NULL;
-    bool admitted = path && mode_admits_user(s, path, S_IWOTH);
-    for (char *slash; admitted && (slash = strrchr(path + 1, '/'));) {
-        *slash = '\0';
-        admitted = mode_admits_user(s, path, S_IXOTH);
-    }
-    return admitted;
-}
-
 /* A mount of Divvy's there would hide the user's, or make root create a mount point in it. */
 static bool user_mounts_over(const struct jobdir_spec *s, const char *path)
 {
@@ -186,39 +163,55 @@ char *docker_home(const struct jobdir_spec *s)
     struct stat st;
     const char *home = environment_find(s->job.env, "HOME");
     auto_free char *real = home ? realpath(home, NULL) : NULL;
-    bool usable = real && !strpbrk(real, ":,\"\n") && stat(real, &st) == 0 && st.st_uid == s->uid;
-    return usable ? take_ptr(real) : NULL;
+    auto_free char *source = NULL;
+    if (!real || strchr(real, ':') || stat(real, &st) < 0 || st.st_uid != s->uid)
+        return NULL;
+    bool allowed = docker_safe_mount_source(real, &source, NULL) == 0 &&
+                   docker_check_mount(s, source, true, NULL) == 0;
+    return allowed ? take_ptr(real) : NULL;
 }
 
-/* Docker rejects two mounts with one target, so the first wins. */
-static void add_mount(struct docker_host *d, const char *from, const char *to, const char *how)
+static bool has_target(const struct docker_host *d, const char *to)
 {
     auto_free char *target = text_fmt(",dst=%s", to);
     for (char **m = d->mounts; m && *m; m++) {
         const char *found = strstr(*m, target);
         if (found && strchr(",", found[strlen(target)]))
-            return;
+            return true;
     }
-    strv_add_take(&d->mounts, text_fmt("--mount=type=bind,src=%s%s%s", from, target, how));
+    return false;
+}
+
+/* Docker rejects two mounts with one target, so the first wins. */
+static void add_mount(struct docker_host *d, const char *from, const char *to, const char *how)
+{
+    if (has_target(d, to))
+        return;
+    strv_add_take(&d->mounts, text_fmt("--mount=type=bind,src=%s,dst=%s%s", from, to, how));
     strv_add(&d->reach, from);
 }
 
-static int add_dir(const char *path, struct docker_host *d, struct err *e)
+static int add_dir(const struct jobdir_spec *s, const char *path, struct docker_host *d,
+                   struct err *e)
 {
     auto_free char *source = NULL;
     if (!path || strcmp(path, "/") == 0)
         return 0;
     int r = docker_safe_mount_source(path, &source, e);
+    if (r < 0 || has_target(d, source))
+        return r;
+    r = docker_check_mount(s, source, true, e);
     if (r == 0)
         add_mount(d, source, source, "");
     return r;
 }
 
 /*
- * Adds a volume such as "/data:/set:ro". Unless the user is `trusted`, only root may be able to
- * replace any part of its source.
+ * Adds a volume such as "/data:/set:ro". Unless the user has Docker rights, only root may be able
+ * to replace any part of its source.
  */
-static int add_volume(const char *volume, bool trusted, struct docker_host *d, struct err *e)
+static int add_volume(const struct jobdir_spec *s, const char *volume, struct docker_host *d,
+                      struct err *e)
 {
     const char *colon = strchr(volume, ':'); /* validated by core/job/container.h */
     auto_free char *from = text_fmt("%.*s", (int)(colon - volume), volume);
@@ -229,13 +222,15 @@ static int add_volume(const char *volume, bool trusted, struct docker_host *d, s
     int r = docker_safe_mount_source(from, &source, e);
     if (r < 0)
         return r;
-    if (!real || (!trusted && !text_same(source, real)))
+    if (!real || (!text_same(source, real) && !docker_user_has_access(s)))
         return err_set(e, -EINVAL,
                        "cannot mount %.128s: docker mounts as root, and other users can replace "
-                       "paths below %.128s; mount that directory instead",
+                       "paths below %.128s; mount that directory instead, or use podman",
                        from, source);
-    add_mount(d, real, to, read_only ? ",readonly" : "");
-    return 0;
+    r = docker_check_mount(s, real, !read_only, e);
+    if (r == 0)
+        add_mount(d, real, to, read_only ? ",readonly" : "");
+    return r;
 }
 
 /* It is resolved before the task tries to enter it, so its absence is noticed here. */
@@ -253,7 +248,7 @@ static int find_mounts(const struct jobdir_spec *s, struct docker_host *d, struc
     int r = check_working_dir(s->job.cwd, e);
     for (char **a = s->job.container.args; r == 0 && a && *a; a++)
         if (text_starts(*a, VOLUME))
-            r = add_volume(*a + strlen(VOLUME), docker_user_has_access(s), d, e);
+            r = add_volume(s, *a + strlen(VOLUME), d, e);
     if (s->container_dir && !user_mounts_over(s, "/etc")) {
         auto_free char *users = file_under(s->container_dir, "passwd");
         auto_free char *groups = file_under(s->container_dir, "group");
@@ -261,8 +256,8 @@ static int find_mounts(const struct jobdir_spec *s, struct docker_host *d, struc
         add_mount(d, groups, "/etc/group", ",readonly");
     }
     if (r == 0)
-        r = add_dir(s->job.cwd, d, e);
-    return r < 0 || user_mounts_over(s, home) ? r : add_dir(home, d, e);
+        r = add_dir(s, s->job.cwd, d, e);
+    return r < 0 || user_mounts_over(s, home) ? r : add_dir(s, home, d, e);
 }
 
 int docker_probe(const struct jobdir_spec *s, const struct cgroup *c, unsigned task,
@@ -279,6 +274,8 @@ int docker_probe(const struct jobdir_spec *s, const struct cgroup *c, unsigned t
     int r = container_find_runtime(&s->job.container, &h, e);
     if (r == 0)
         r = query_info(s, h.program, &d, e);
+    if (r == 0)
+        r = docker_check_options(s, e);
     if (r == 0)
         r = find_mounts(s, &d, e);
     if (r < 0)

@@ -1,9 +1,10 @@
 /*
  * docker.h - runs a task in a Docker container.
  *
- * Access to dockerd is equivalent to root, so the user never gets it. The docker client runs as
- * root outside the job's cgroup, with a fixed environment and only those user options that
- * core/job/container.h allows. The container is created under the task's cgroup (--cgroup-parent),
+ * Access to dockerd is equivalent to root, so Divvy gives it to nobody. The docker client runs
+ * outside the job's cgroup, as root unless the user has access anyway (docker_rights.h), with a
+ * fixed environment and only those user options that core/job/container.h allows.
+ * The container is created under the task's cgroup (--cgroup-parent),
  * so the device filter, the limits and job termination apply to it. Inside, it runs as the user
  * (--user), without capabilities or new privileges.
  *
@@ -14,7 +15,7 @@
  *
  *     docker_probe(s, &tree->cgroup, task, &d, e);
  *     docker_run_argv(s, task, &d, "/usr/bin/docker", &argv, e);
- *     … as root: execve(argv[0], argv, docker_environment(s)), with
+ *     … docker_use_own_rights, then execve(argv[0], argv, docker_environment(s)), with
  *       the text from docker_env_file on descriptor CONTAINER_SCRIPT_FD …
  *     docker_remove(s, program);
  *
@@ -29,6 +30,7 @@
 #include "base/text.h"
 #include "host/jobdir/jobdir.h"
 #include "host/cgroup/cgroup.h"
+#include "supervise/container/docker_rights.h"
 
 #define DOCKER_SCRIPT "/divvy-script" /* path of the job's script in the container */
 #define DOCKER_SPARE_HOME "/tmp"      /* for a user whose own cannot be mounted */
@@ -51,7 +53,7 @@ void docker_host_done(struct docker_host *d);
 
 /*
  * Queries dockerd (20 s timeout) and resolves the mounts. -ENOTSUP, -EIO: dockerd is unusable.
- * -EAGAIN: the working directory is unavailable.
+ * -EAGAIN: the working directory is unavailable. -EPERM: the user may not have a mount or option.
  */
 int docker_probe(const struct jobdir_spec *s, const struct cgroup *c, unsigned task,
                  struct docker_host *ret, struct err *e);
@@ -91,9 +93,7 @@ char **docker_cache_argv(const struct jobdir_spec *s, unsigned task, const struc
 void docker_add_linker_cache(const struct jobdir_spec *s, unsigned task, char *const *cache_argv,
                              char ***cmd);
 
-/* Whether the permissions of dockerd's socket admit the job's user. */
-bool docker_user_has_access(const struct jobdir_spec *s);
-/* The job's HOME without symlinks, or NULL unless it is the user's. The caller frees. */
+/* The job's HOME without symlinks; NULL unless the user owns and may mount it. The caller frees. */
 char *docker_home(const struct jobdir_spec *s);
 
 /* Returns the docker client's environment, which has nothing from the user. */

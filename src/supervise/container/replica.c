@@ -14,6 +14,7 @@
 #define SEPARATORS ":,\"\n" /* of the runtimes' mount options */
 
 struct adaptation {
+    const struct jobdir_spec *spec;
     const char *runtime;
     char **options; /* for the runtime */
     char **argv;
@@ -105,6 +106,8 @@ static char *mount_log_for_docker(struct adaptation *a, const char *dir, const c
     if (!real || docker_safe_mount_source(real, &source, NULL) < 0 || strpbrk(source, SEPARATORS) ||
         !text_starts(real, source))
         return NULL;
+    if (docker_check_mount(a->spec, source, true, NULL) < 0)
+        return NULL;
     strv_add_take(&a->options, text_fmt("--volume=%s:" LOG_MOUNT, source));
     return text_fmt(LOG_MOUNT "%s%s", real + strlen(source), name);
 }
@@ -155,7 +158,8 @@ static int adapt(const struct job_spec *job, struct replica_args args, struct ad
 int container_replica_adapt(const struct jobdir_spec *s, const char *runtime,
                             struct container_replica *ret, struct err *e)
 {
-    AUTO(adaptation) struct adaptation a = { .runtime = runtime, .argv = strv_copy(NULL) };
+    AUTO(adaptation)
+    struct adaptation a = { .spec = s, .runtime = runtime, .argv = strv_copy(NULL) };
     AUTO(replica_args) struct replica_args args = { .dir = NULL };
     int r = replica_args_parse(s->job.argv, &args, e);
     if (r == 0)

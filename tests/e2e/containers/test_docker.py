@@ -149,7 +149,15 @@ def user(docker, divvy, home):
     return User(divvy, home)
 
 
-def test_the_shim_limits_its_share(docker, box, home):
+@pytest.fixture
+def rights(docker):
+    """Admits the user to the daemon."""
+    os.chown(docker.socket, USER.pw_uid, -1)
+    yield
+    os.chown(docker.socket, 0, -1)
+
+
+def test_the_shim_limits_its_share(docker, rights, box, home):
     require("device nodes", "cgroup v2")
     divvy = serve(box, more=f"docker: on\ndocker_socket: {docker.socket}\n")
     install_driver(box.machine)
@@ -169,7 +177,7 @@ def test_the_pytorch_hook_comes_before_the_images_search_path(docker, box, home)
     assert done.stdout == ":/opt/a\n"
 
 
-def test_it_runs_the_replica_of_a_service(docker, user):
+def test_it_runs_the_replica_of_a_service(docker, rights, user):
     require("device nodes", "cgroup v2")
     allow_services(user.divvy, USER.pw_name)
     check_container_service(user, lambda job: docker.run("inspect", *docker.containers()).stdout, False,
@@ -317,6 +325,71 @@ def test_only_what_the_user_reaches_himself_is_mounted(user, home):
     said = user.run(f"--container-arg=--volume={inner}:/s", "--", "true", check=False)
     assert said.returncode == 126 and f"other users can replace paths below {home}" \
         in said.stderr
+
+
+@pytest.fixture
+def theirs(home):
+    """A directory that the user can only read."""
+    folder = home.parent / "theirs"
+    folder.mkdir()
+    folder.chmod(0o755)
+    return folder
+
+
+def options(*all):
+    return [f"--container-arg={option}" for option in all]
+
+
+def refusal(done):
+    said = " ".join(done.stderr.split())
+    assert done.returncode == 126 and "use podman" in said, said
+    return said
+
+
+@pytest.mark.parametrize("access", ["rw", pytest.param("ro", marks=pytest.mark.slow)])
+def test_root_creates_nothing_where_the_user_cannot(user, docker, theirs, access):
+    (user.folder / "link").symlink_to("/data")
+    docker.run("import", "--change=VOLUME /data/volume", docker.folder / "image.tar", "with-volume")
+    outer = f"--volume={theirs}:/data:{access}"
+    for way in (options(outer, f"--volume={theirs}:/data/models:ro"),
+                options(outer, f"--tmpfs={user.folder}/link/tmpfs"),
+                options(outer, f"--workdir={user.folder}/link/workdir"),
+                options(f"--volume={theirs}:/etc:{access}"),  # Docker mounts /etc/hosts
+                [*options(outer), "--container", "with-volume"]):
+        done = user.run(*way, "--", "true", check=False)
+        assert list(theirs.iterdir()) == [], way
+        if access == "rw":
+            assert "because it is not yours" in refusal(done)
+        else:
+            assert "read-only file system" in done.stderr
+
+
+@pytest.mark.slow
+def test_the_working_directory_is_the_users_own_or_read_only(user, theirs):
+    assert f"cannot mount {theirs} for writing" in refusal(user.run("--", "true", cwd=theirs, check=False))
+    assert user.run(*options(f"--volume={theirs}:{theirs}:ro"), "--", "pwd", cwd=theirs).stdout == f"{theirs}\n"
+    user.run(*options(f"--volume={user.home}:/mine", "--tmpfs=/mine/cache:size=1m,exec"), "--", "touch", "/mine/made")
+    assert (user.home / "made").exists()
+
+
+@pytest.mark.slow
+def test_nothing_leads_around_a_read_only_mount(user, theirs):
+    for option, why in [("--ipc=host", "omit it"), ("--tmpfs=/data:size=1m,remount", "'remount'"),
+                        ("--volume=/proc/sys:/data:ro", "cannot mount /proc/sys"),
+                        ("--volume=/dev:/data:ro", "it contains the mount /dev/")]:
+        assert why in refusal(user.run(*options(option), "--", "true", check=False))
+
+
+@pytest.mark.slow
+def test_a_user_with_docker_rights_keeps_them(user, rights, theirs):
+    job = user.submit(*options(f"--volume={theirs}:/data", "--ipc=host"), "--env", "A=1", "--", "sh", "-c",
+                      'echo "A is $A"; sleep 1000', cwd=user.folder)
+    until(lambda: "A is 1" in user.output(job), "it runs")
+    supervisor = user.tracked(job)["supervisor"]["pid"]
+    assert run("ps", "--ppid", supervisor, "-o", "ruid=,euid=,comm=").stdout.split() == [str(USER.pw_uid)] * 2 + ["docker"]
+    assert user.divvy.run("attach", job, "--", "id", "-u", **user.how).stdout == f"{USER.pw_uid}\n"
+    user.divvy.run("cancel", job)
+    assert user.divvy.wait(job)["state"] == "cancelled"
 
 
 def test_an_image_that_is_not_there_is_not_fetched(user):

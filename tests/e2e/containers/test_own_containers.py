@@ -2,8 +2,10 @@
 import errno
 import json
 import os
+import pathlib
 import pwd
 import shutil
+import tempfile
 
 import pytest
 
@@ -29,10 +31,19 @@ done
 pytestmark = pytest.mark.root
 
 
-def serve(box, settings, gpus="rtx4090:2"):
+@pytest.fixture
+def homes():
+    """Only root can write it, as /home. Docker jobs can mount no other home."""
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="dvh-", dir="/srv"))
+    folder.chmod(0o755)
+    yield folder
+    shutil.rmtree(folder)
+
+
+def serve(box, settings, gpus="rtx4090:2", homes=None):
     """Returns a function that runs a job as an ordinary user."""
     require("other users", "BPF device filter")
-    programs, home = box.folder / "bin", box.folder / "home"
+    programs, home = box.folder / "bin", (homes or box.folder) / "home"
     for folder in (programs, home, home / "data"):
         folder.mkdir()
         folder.chmod(0o755)
@@ -54,10 +65,10 @@ def errors(done):
 
 
 @pytest.mark.parametrize("gpu, compat", [("rtx4090", False), ("t4", True)])
-def test_a_docker_job_has_a_name_a_home_and_a_linker_cache(box, gpu, compat):
-    done = serve(box, "docker: on\n", gpu)("--gpus", "1", "--container-runtime", "docker", "--container", "image", "--", "true")
+def test_a_docker_job_has_a_name_a_home_and_a_linker_cache(box, homes, gpu, compat):
+    done = serve(box, "docker: on\n", gpu, homes)("--gpus", "1", "--container-runtime", "docker", "--container", "image", "--", "true")
     assert "/payload/task-0/job.slice\n--runtime=io.divvy.runc.v2\n" in done.stdout, done.stderr
-    assert f"games:x:{USER}:{USER}::{box.folder}/home:/bin/sh\n" in done.stdout
+    assert f"games:x:{USER}:{USER}::{homes}/home:/bin/sh\n" in done.stdout
     cache = done.stdout.split("dst=/etc/ld.so.cache,readonly\n")[1].splitlines()[0]
     assert "/libcuda.so.1" in cache and "--cap-drop=ALL" in cache and ("--compat=" in cache) == compat
 
@@ -80,8 +91,8 @@ def test_an_open_socket_in_a_closed_directory_gives_no_rights(box):
     assert "cannot mount" in errors(run("--container-runtime", "docker", "--container", "image", volume, "--", "true"))
 
 
-def test_nothing_is_mounted_inside_the_users_own_mounts(box):
-    run = serve(box, "docker: on\n")
+def test_nothing_is_mounted_inside_the_users_own_mounts(box, homes):
+    run = serve(box, "docker: on\n", homes=homes)
 
     def targets(*options):
         done = run("--gpus", "1", "--chdir", "/", "--container-runtime", "docker", "--container", "image",
@@ -89,9 +100,14 @@ def test_nothing_is_mounted_inside_the_users_own_mounts(box):
         assert done.returncode == 0, done.stderr
         return {word.split("dst=")[1].split(",")[0] for word in done.stdout.splitlines() if word.startswith("--mount")}
 
-    omitted = targets("--tmpfs=/et") - targets("--volume=/usr:/etc/:ro", f"--tmpfs={box.folder}/home:size=1m")
-    (home,) = omitted - {"/etc/passwd", "/etc/group", "/etc/ld.so.cache"}
-    assert len(omitted) == 4 and f"{box.folder}/home".startswith(home)
+    omitted = targets("--tmpfs=/et") - targets(f"--volume={homes}:/etc/:ro", f"--tmpfs={homes}/home:size=1m")
+    assert omitted == {"/etc/passwd", "/etc/group", "/etc/ld.so.cache", f"{homes}/home"}
+
+
+def test_a_home_in_a_shared_directory_is_not_mounted(box):
+    done = serve(box, "docker: on\n")("--chdir", "/", "--container-runtime", "docker", "--container", "image", "--", "true")
+    assert f"games:x:{USER}:{USER}::/tmp:/bin/sh\n" in done.stdout, done.stderr
+    assert all(word.endswith(",readonly") for word in done.stdout.splitlines() if word.startswith("--mount"))
 
 
 def test_the_wrapper_gives_the_user_no_file_to_fill(box):

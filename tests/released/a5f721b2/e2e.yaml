@@ -94,3 +94,14 @@
   replace:
     - [test_service_waking, 'def test_a_second_model_borrows', 'def a_second_model_borrows']
     - [test_service_waking, 'def test_a_lease_or_booking_recalls', 'def a_lease_or_booking_recalls']
+
+- class: corrected
+  cause: >-
+    Without Docker rights, only the user's own directories can be mounted for writing, because root created mount points
+    in the others. These tests mount a shared directory, so their user gets the rights.
+  replace:
+    - [test_docker, 'check_container_limit(User(divvy, home), box.machine)', 'os.chown(docker.socket, USER.pw_uid, -1); check_container_limit(User(divvy, home), box.machine)']
+    - [test_docker, 'allow_services(user.divvy, USER.pw_name)', 'os.chown(docker.socket, USER.pw_uid, -1); allow_services(user.divvy, USER.pw_name)']
+    - [test_docker, 'return User(divvy, home)', 'os.chown(docker.socket, 0, -1); return User(divvy, home)']
+    - [test_own_containers, 'done = serve(box, "docker: on\n", gpu)(', 'run = serve(box, "docker: on\n", gpu); (box.folder / "bin/socket").chmod(0o666); done = run(']
+    - [test_own_containers, 'omitted = targets(', '(box.folder / "bin/socket").chmod(0o666); omitted = targets(']

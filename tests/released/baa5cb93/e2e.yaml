@@ -139,3 +139,12 @@
   replace:
     - [test_service_waking, 'def test_no_model_yields_memory_that_a_reserved', 'def no_model_yields_memory_that_a_reserved']
     - [test_service_waking, 'def test_a_job_that_keeps_models_from_yielding', 'def a_job_that_keeps_models_from_yielding']
+
+- class: corrected
+  cause: >-
+    Without Docker rights, only the user's own directories can be mounted for writing, because root created mount points
+    in the others. These tests mount a shared directory, so their user gets the rights.
+  replace:
+    - [test_docker, 'check_container_limit(User(divvy, home), box.machine)', 'os.chown(docker.socket, USER.pw_uid, -1); check_container_limit(User(divvy, home), box.machine)']
+    - [test_docker, 'allow_services(user.divvy, USER.pw_name)', 'os.chown(docker.socket, USER.pw_uid, -1); allow_services(user.divvy, USER.pw_name)']
+    - [test_docker, 'return User(divvy, home)', 'os.chown(docker.socket, 0, -1); return User(divvy, home)']
