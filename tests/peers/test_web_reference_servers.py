@@ -48,7 +48,9 @@ def check_hgx_jobs(page, jobs):
     assert page.texts("main button") == page.texts("main code") == page.texts(".log") == []
     page.go(f"#/job/{jobs['debug']}")
     assert page.texts(".badge") + page.texts(".reasons") + page.texts(".log") == [
-        "Failed", "Exit code 1", "CUDA error: out of memory"]
+        "Failed", "Exit code 1",
+        "It ran out of GPU memory, according to its output. Use a smaller batch, or request more memory.",
+        "CUDA error: out of memory"]
     page.audit("hgx-job-failed")
 
 
@@ -79,6 +81,11 @@ def test_hgx(box, page):
             assert page.texts("a, button") == [] and [name for name in server.jobs if name in page.texts("body")[0]] == []
             assert page.js("return document.documentElement.scrollHeight") == WALL[1]
             page.audit("hgx-board")
+            page.emulate((1440, 900))
+            assert page.js("""return [...document.querySelectorAll('.answers b')].filter(b =>
+                b.getBoundingClientRect().right > Math.min(innerWidth, b.parentNode.getBoundingClientRect().right) + 1
+            ).map(b => b.innerText)""") == []
+            page.screenshot("hgx-board-1440")
             server.shell("divvy-sim fault gpu5 none")
 
 
