@@ -114,6 +114,9 @@ struct client *subcommand_connect(const struct session *s, int *ret_status)
 
 int subcommand_print(const struct text *t)
 {
+    AUTO(text) struct text recoded = TEXT_INIT;
+    if (t->len && screen_recode(STDOUT_FILENO, t, &recoded))
+        t = &recoded;
     if (fwrite(t->buf, 1, t->len, stdout) == t->len && fflush(stdout) == 0)
         return STATUS_OK;
     if (errno != EPIPE)

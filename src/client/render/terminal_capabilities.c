@@ -1,12 +1,18 @@
 /* Detects terminal capabilities, and formats colour and times. */
 #include "client/render/terminal_capabilities.h"
 
+#include <iconv.h>
 #include <langinfo.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "base/cleanup.h"
+
+#define ASCII_CODESET                                                                              \
+    "ANSI_X3.4-1968" /* of the locale "C", which says nothing about the terminal */
 
 unsigned screen_width(int fd)
 {
@@ -31,6 +37,28 @@ struct screen screen_of_stdout(void)
     s.colour = s.tty && !(no_color && no_color[0]) && term && strcmp(term, "dumb") != 0;
     s.width = screen_width(STDOUT_FILENO);
     return s;
+}
+
+bool screen_recode(int fd, const struct text *t, struct text *ret)
+{
+    const char *codeset = nl_langinfo(CODESET);
+    if (text_same(codeset, "UTF-8") || text_same(codeset, ASCII_CODESET) || isatty(fd) != 1)
+        return false;
+    auto_free char *target = text_fmt("%s//TRANSLIT", codeset);
+    iconv_t converter = iconv_open(target, "UTF-8");
+    if ((intptr_t)converter == -1)
+        return false;
+    char *in = t->buf;
+    size_t left = t->len;
+    for (bool advanced = true; left && advanced;) {
+        char chunk[4096], *out = chunk;
+        size_t room = sizeof chunk;
+        (void)iconv(converter, &in, &left, &out, &room); /* it stops at an invalid sequence */
+        advanced = out != chunk;
+        text_addn(ret, chunk, (size_t)(out - chunk));
+    }
+    (void)iconv_close(converter);
+    return left == 0;
 }
 
 enum wording screen_wording(const struct screen *s)

@@ -25,6 +25,12 @@ unsigned screen_width(int fd);
 /* Detects the capabilities of stdout. Needs setlocale(LC_CTYPE, ""). */
 struct screen screen_of_stdout(void);
 
+/*
+ * If `fd` is a terminal with a legacy encoding such as GBK, appends `t` in that encoding. Returns
+ * false if `t` should be written as it is, which includes text that is not UTF-8.
+ */
+bool screen_recode(int fd, const struct text *t, struct text *ret);
+
 /* The standard wording for a terminal or with DIVVY_WORDING=standard, otherwise the released one. */
 enum wording screen_wording(const struct screen *s);
 /* Returns a phrase in that wording. */

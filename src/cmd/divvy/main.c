@@ -206,9 +206,8 @@ static int read_cluster_key(struct session *s)
 int main(int argc, char **argv)
 {
     struct session s = { .caller_name = caller_name, .read_cluster_key = read_cluster_key };
-    /* LC_NUMERIC stays "C", so that "0.25" always parses. Without a locale, output is ASCII. */
+    /* Numbers and dates stay as in "C", like the English around them. No locale means ASCII. */
     (void)setlocale(LC_CTYPE, "");
-    (void)setlocale(LC_TIME, "");
     (void)signal(SIGPIPE, SIG_IGN);
     s.screen = screen_of_stdout();
     int status = dispatch(&s, argc, argv);

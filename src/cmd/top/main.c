@@ -319,7 +319,6 @@ int main(int argc, char **argv)
     if (argc == 2 && text_same(argv[1], DRIVER_FEED_CHILD_OPTION))
         return driver_feed_child_main();
     set_character_locale();
-    (void)setlocale(LC_TIME, "");
     AUTO(session) struct session s = { .subcommand = "top", .screen = screen_of_stdout() };
     struct top_options options;
     struct err e = ERR_INIT;

@@ -1,5 +1,8 @@
-"""A file in a legacy encoding is refused with its line and the remedy."""
+"""A file in a legacy encoding is refused with its line and the remedy, and a terminal gets its own."""
+import os
+import pty
 import re
+import subprocess
 
 import pytest
 
@@ -30,3 +33,35 @@ def test_a_script_with_a_c1_control_character_is_valid_utf8(box, divvy):
     script.write_bytes("#!/bin/sh\necho 'a\u0080b'\n".encode())
     assert divvy.wait(divvy.submit("-o", output, script))["state"] == "completed"
     assert output.read_bytes() == b"a\xc2\x80b\n"
+
+
+@pytest.fixture
+def chinese(box):
+    """The variables of a session in zh_CN.GBK. Only its dates are compiled, which is quick."""
+    if not os.path.exists("/usr/share/i18n/locales/zh_CN"):
+        pytest.skip("the host lacks: locale sources")
+    source = box.folder / "zh_CN"
+    source.write_text('LC_CTYPE\ncopy "POSIX"\nEND LC_CTYPE\nLC_TIME\ncopy "zh_CN"\nEND LC_TIME\n')
+    harness.run("localedef", "--force", "-i", source, "-f", "GBK", box.folder / "zh_CN.GBK", check=False)
+    return {"LOCPATH": str(box.folder), "LC_ALL": "zh_CN.GBK"}
+
+
+@pytest.mark.slow
+def test_a_gbk_terminal_gets_gbk_and_a_pipe_utf8(divvy, chinese):
+    divvy.submit("--hold", "--name", "训练", "--", "true")
+    ours, theirs = pty.openpty()
+    with open(ours, "rb", buffering=0) as terminal, open(theirs, "wb") as stdout:
+        subprocess.run([divvy.client, "queue"], env={**divvy.env, **chinese}, stdout=stdout, check=True)
+        os.write(theirs, b"END")
+        shown = b""
+        while not shown.endswith(b"END"):
+            shown += terminal.read(4096)
+    assert "训练".encode("gbk") in shown
+    assert "训练" in divvy.run("queue", env=chinese).stdout
+
+
+@pytest.mark.slow
+def test_weekdays_are_english(divvy, chinese):
+    job = divvy.submit("--begin", "now+2days", "--", "true")
+    shown = harness.on_terminal([divvy.client, "show", job], {**divvy.env, **chinese})
+    assert re.search(r"\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun) \d\d:\d\d", shown), shown
