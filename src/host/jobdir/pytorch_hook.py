@@ -57,9 +57,21 @@ def mebibytes(sizes):
     return -(-max(sizes.values()) >> 20)
 
 
-def error_output():
-    status = os.fstat(2)
+def file_of(fd):
+    status = os.fstat(fd)
     return status.st_dev, status.st_ino
+
+
+def writes_to(fd, file):
+    fcntl = sys.modules["fcntl"]
+    return file_of(fd) == file and fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_ACCMODE != os.O_RDONLY
+
+
+def descriptor_of(file):
+    """Jupyter's kernel and pytest redirect standard error, and keep a copy. One of ours would hold a pipe open."""
+    if quietly(writes_to, 2, file):
+        return 2
+    return next(fd for fd in map(int, os.listdir("/proc/self/fd")) if quietly(writes_to, fd, file))
 
 
 class Watcher:
@@ -69,7 +81,7 @@ class Watcher:
         from _thread import RLock, start_new_thread  # now, before gevent or a test replaces them
         from time import sleep
         self.lock, self.start_thread, self.sleep = RLock(), start_new_thread, sleep
-        self.stderr = quietly(error_output)
+        self.stderr = quietly(file_of, 2)
         self.cuda = self.pid = self.peaks = self.written = None
         self.stopped = self.told = False
         self.tensors, self.reserved = {}, {}
@@ -191,8 +203,9 @@ class Watcher:
     def tell(self):
         """Only the job's first process does, and not into a file that has taken the place of standard error."""
         self.told = True
-        if error_output() == self.stderr and claim("trim", (1, 1)):
-            os.write(2, NOTE)
+        fd = descriptor_of(self.stderr)
+        claim("trim", (1, 1))
+        os.write(fd, NOTE)
 
 
 def restore_path():

@@ -139,6 +139,11 @@ def test_its_note_does_not_go_into_a_file_of_the_program(box, python):
     assert (box.folder / "data").read_text() == ""
 
 
+def test_its_note_reaches_the_job_from_a_kernel_that_redirects_standard_error(python):
+    done = python("reader = open('/dev/stderr'); copy = os.dup(2); os.dup2(os.pipe()[1], 2); init(), overflow()")
+    assert done.stderr.count("divvy: PyTorch's cache outgrew") == 1
+
+
 def test_the_switch_works_inside_a_job(python):
     python("assert not torch.cuda.queued", DIVVY_PYTORCH_HOOK="off")
 
