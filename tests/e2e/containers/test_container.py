@@ -4,6 +4,7 @@ Needs root (to run jobs as somebody else), podman and a static busybox. The
 image is made of that busybox alone; nothing is fetched. The runtimes that are
 not there are stood in for by a script that writes down how it was called.
 """
+import glob
 import json
 import os
 import pathlib
@@ -15,12 +16,14 @@ import tempfile
 import pytest
 
 import harness
+import mock_torch
 from harness import run, until
-from host import require
+from host import TEST_DIR, require
 from podman_user import IMAGE, OCI, USER, User, podman, user  # noqa: F401
 from shim_jobs import check_container_limit, install_driver, portable_probe, serve, total_seen
 
 NAME_OF_DEVICE = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9_.:-]*[A-Za-z0-9])?")
+PYTHON = "/usr/bin/python3"
 
 needs_root = pytest.mark.root
 
@@ -446,3 +449,27 @@ def test_the_pytorch_hook_comes_before_the_images_search_path(box, podman):
     assert seen("localhost/with-path") == "0 :/opt/a b\n"
     assert seen("localhost/with-path", "--env", "PYTHONPATH=/own") == "0 :/own\n"
     assert seen("localhost/with-path", "--env", "DIVVY_PYTORCH_HOOK=off") == "1 /opt/a b\n"
+
+
+@needs_root
+@pytest.mark.slow
+@pytest.mark.unsanitized
+def test_the_pytorch_hook_trims_a_python_in_the_container(box, podman):
+    """The image gets the host's Python by mounts, and PyTorch is a mock."""
+    require("device nodes")
+    box.machine.up("rtx4090:1")
+    box.divvy.configure("gpus: {default: {pool: queue, mode: shared}}\nsoft_defaults: on\n")
+    user = User(box.divvy.start(), podman)
+    install_driver(box.machine)
+    mock_torch.install(user.folder)
+    run("chmod", "-R", "a+rX", user.folder)
+    standard = run(PYTHON, "-c", "import os; print(os.path.dirname(os.__file__))").stdout.strip()
+    libraries = re.findall(r"(/\S+) \(0x", run("ldd", PYTHON, *glob.glob(f"{standard}/lib-dynload/_ctypes.*")).stdout)
+    mounts = [f"--container-arg=--volume={path}:{path}:ro" for path in {PYTHON, standard, *libraries}]
+    code = ("import torch; from torch.cuda import *; init(); step(4000), step(4200); wait_for_checks()\n"
+            "print(sum(blocks) >> 20)")
+    done = user.run("--gpu-mem", "7G", *mounts, f"--container-arg=--volume={TEST_DIR}:{TEST_DIR}",
+                    "--env", f"DIVVY_SIM={box.machine.folder}",
+                    "--env", f"DIVVY_DRIVER_ROOT={box.machine.env['DIVVY_DRIVER_ROOT']}",
+                    "--", PYTHON, "-c", code)
+    assert done.stdout == "4200\n" and done.stderr.count("divvy: PyTorch's cache outgrew") == 1
