@@ -3366,6 +3366,7 @@ components:
             memory_held: {type: boolean, description: The driver enforces the memory limits}
             room_bytes: {type: integer, description: The total memory available for shares}
             promised_bytes: {type: integer}
+            outside_bytes: {type: integer, description: "Memory that new shares cannot have because programs that are not in `shares` use it, such as a desktop"}
             shim: {type: boolean, description: "New shares run with the CUDA shim, and can have compute guarantees"}
             hard: {type: boolean, description: Compute guarantees are also upper limits}
             timeslice: {type: string, nullable: true, description: "The driver's time slice (short, medium or long), once Divvy has set it and read it back"}

@@ -1,5 +1,6 @@
 #include "client/render/share_format.h"
 
+#include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/messages/share_usage.h"
 
@@ -25,12 +26,18 @@ static void add_compute_totals(struct text *t, const struct inventory_gpu *c)
 void share_format_totals(struct text *t, const struct inventory_gpu *c, const struct screen *s)
 {
     uint64_t allocated = inventory_share_limits_bytes(c, INT64_MIN);
+    uint64_t capacity = sharing_capacity_bytes(&c->gpu);
     text_addf(t, "%s: ", sharing_mode_text(sharing_enforcer(c)));
     if (allocated)
-        add_size_of(t, allocated, sharing_capacity_bytes(&c->gpu));
+        add_size_of(t, allocated, capacity);
     else
-        text_add_size(t, sharing_capacity_bytes(&c->gpu));
+        text_add_size(t, capacity - MIN_OF(capacity, c->outside_bytes));
     text_add(t, !allocated ? " free" : screen_phrase(s, PHRASE_ALLOCATED));
+    if (allocated && c->outside_bytes) {
+        text_add(t, ", ");
+        text_add_size(t, c->outside_bytes);
+        text_add(t, " used by other programs");
+    }
     if (inventory_borrowed_bytes(c)) {
         text_add(t, ", ");
         text_add_size(t, inventory_borrowed_bytes(c));

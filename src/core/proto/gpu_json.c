@@ -345,6 +345,7 @@ static json_t *shared_to_json(const struct inventory_gpu *gpu)
     json_put_bool(j, "memory_held", gpu->share_limits_enforced);
     json_put_u64(j, "room_bytes", sharing_capacity_bytes(&gpu->gpu));
     json_put_u64(j, "promised_bytes", inventory_share_limits_bytes(gpu, INT64_MIN));
+    json_put_u64(j, "outside_bytes", gpu->outside_bytes);
     put_compute(j, gpu);
     for (size_t i = 0; i < gpu->share_count; i++) {
         json_t *share = json_object();
@@ -374,6 +375,7 @@ static int read_shared(json_t *j, struct inventory_gpu *gpu, struct err *e)
     if (fields_bool(&f, "open", false))
         gpu->mode = MODE_SHARED;
     gpu->share_limits_enforced = fields_bool(&f, "memory_held", false);
+    gpu->outside_bytes = fields_u64(&f, "outside_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     gpu->shim_available = fields_bool(&f, "shim", false);
     gpu->hard = fields_bool(&f, "hard", false);
     fields_copy(&f, "timeslice", FIELD_OPTIONAL, gpu->timeslice, sizeof gpu->timeslice);

@@ -34,6 +34,13 @@ static const struct holder *last_holder(const struct inventory_gpu *c, uint32_t 
     return last;
 }
 
+/* True if programs outside Divvy leave too little memory for the share, even without any job. */
+static bool outside_leaves_too_little(const struct inventory_gpu *c, const struct request *asks)
+{
+    return sharing_can_serve(c, asks) &&
+           asks->mem_bytes + c->outside_bytes > sharing_capacity_bytes(&c->gpu);
+}
+
 static void add_gpu(struct reason *r, const struct inventory_gpu *c, const struct request *asks,
                     bool kept, struct now now)
 {
@@ -50,7 +57,8 @@ static void add_gpu(struct reason *r, const struct inventory_gpu *c, const struc
         clause.holder.since_boot_us = clause.holder.until_boot_us = 0;
         clause.until_wall_us = reason_timestamp(h->until_boot_us, now);
     }
-    reason_add(r, &clause);
+    if (h || !outside_leaves_too_little(c, asks))
+        reason_add(r, &clause);
     if (inventory_excess_bytes(c) && sharing_can_serve(c, asks))
         reason_add(r, &(struct reason_clause){ .code = REASON_GPU_OVERUSED,
                                                .gpu = c->gpu.ordinal,
@@ -81,7 +89,7 @@ static bool is_suitable(const struct inventory_gpu *c, const struct request *r)
            (request_fits_gpu(r, &c->gpu, fits) > 0 || sharing_can_serve(c, r));
 }
 
-/* Lists the GPUs whose holders have no time limit. */
+/* Lists the GPUs whose holders or other programs have no time limit. */
 static size_t add_unlimited_holders(struct reason *r, const struct inventory *inv,
                                     const struct request *asks, struct now now)
 {
@@ -90,7 +98,8 @@ static size_t add_unlimited_holders(struct reason *r, const struct inventory *in
         const struct inventory_gpu *c = &inv->gpus[i];
         uint32_t count;
         const struct holder *h = last_holder(c, &count);
-        if (!h || h->until_boot_us || !is_suitable(c, asks))
+        bool unlimited = (h && !h->until_boot_us) || outside_leaves_too_little(c, asks);
+        if (!unlimited || !is_suitable(c, asks))
             continue;
         add_gpu(r, c, asks, false, now);
         told++;

@@ -156,6 +156,16 @@ static void add_booking(const struct daemon *d, const struct inventory_gpu *c, s
                   booking_holder(b), b->id);
 }
 
+/* Memory that has no holder, such as that of a desktop or an idle notebook. */
+static void add_outside_memory(const struct inventory_gpu *c, struct reason *r)
+{
+    AUTO(text) struct text size = TEXT_INIT;
+    if (c->mode != MODE_SHARED || !c->outside_bytes)
+        return;
+    text_add_size(&size, c->outside_bytes);
+    add_words(r, "%sother programs use %s", r->count ? "" : "no jobs, but ", size.buf);
+}
+
 static void why_gpu(struct daemon *d, const struct inventory_gpu *c, struct now now,
                     struct why_view *v)
 {
@@ -174,6 +184,7 @@ static void why_gpu(struct daemon *d, const struct inventory_gpu *c, struct now 
         add_words(&r, "its MIG mode stays %s until this machine is rebooted",
                   c->gpu.mig_now ? "on" : "off");
     add_manual_slices(d, c, &r);
+    add_outside_memory(c, &r);
     if (!r.count)
         add_words(&r, "free");
     why_add_reason(v, name, &r, now);

@@ -44,6 +44,7 @@ def test_an_idle_notebook_leaves_its_gpu_to_a_personal_queue(box):
     first, second = (submit(divvy, "--gpu-mem 11G --gpu-type gpu0") for _ in range(2))
     addresses(divvy, first)
     assert waits(divvy, second) and "--gpu-mem 10G" in divvy.json("why", second)["sooner"][0]
+    assert "1.6 GiB used by other programs" in divvy.run("gpus").stdout
     notebook.terminate()
     addresses(divvy, second)
 
@@ -97,6 +98,9 @@ def test_a_request_does_not_take_a_whole_gpu_that_has_too_little_left(box):
     divvy = personal(box)
     job = submit(divvy, "--gpu-mem 23G")
     assert waits(divvy, job) and "--gpu-mem 21G" in divvy.json("why", job)["sooner"][0]
+    why = divvy.run("why", job).stdout
+    assert "gpu0 has 1.6 GiB more memory in use" in why and "no jobs, but other programs use 1.6 GiB" in why
+    assert "is free" not in why and "21.6 GiB free" in divvy.run("gpus").stdout
     notebook.terminate()
     addresses(divvy, job)
 
