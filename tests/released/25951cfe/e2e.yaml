@@ -291,3 +291,8 @@
     - [test_pam, 'waits, and is tried again every minute: no PAM', 'no PAM']
     - [test_pam, '"tried again every minute" in', '"next try at" in']
     - [test_faults, 'ran.read_text() == f"{job}.2', 'ran.read_text() == f"{job}.1']
+
+- class: added
+  cause: The clause of a cancellation has the new key text, for its purpose.
+  replace:
+    - [test_why, '{"code": "cancelled", "user": ME}', '{"code": "cancelled", "user": ME, "text": None}']

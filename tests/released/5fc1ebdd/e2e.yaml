@@ -200,3 +200,8 @@
     - [test_docker, 'check_container_limit(User(divvy, home), box.machine)', 'os.chown(docker.socket, USER.pw_uid, -1); check_container_limit(User(divvy, home), box.machine)']
     - [test_docker, 'allow_services(user.divvy, USER.pw_name)', 'os.chown(docker.socket, USER.pw_uid, -1); allow_services(user.divvy, USER.pw_name)']
     - [test_docker, 'return User(divvy, home)', 'os.chown(docker.socket, 0, -1); return User(divvy, home)']
+
+- class: added
+  cause: The clause of a cancellation has the new key text, for its purpose.
+  replace:
+    - [test_why, '{"code": "cancelled", "user": ME}', '{"code": "cancelled", "user": ME, "text": None}']

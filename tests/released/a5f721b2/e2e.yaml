@@ -105,3 +105,8 @@
     - [test_docker, 'return User(divvy, home)', 'os.chown(docker.socket, 0, -1); return User(divvy, home)']
     - [test_own_containers, 'done = serve(box, "docker: on\n", gpu)(', 'run = serve(box, "docker: on\n", gpu); (box.folder / "bin/socket").chmod(0o666); done = run(']
     - [test_own_containers, 'omitted = targets(', '(box.folder / "bin/socket").chmod(0o666); omitted = targets(']
+
+- class: added
+  cause: The clause of a cancellation has the new key text, for its purpose.
+  replace:
+    - [test_why, '{"code": "cancelled", "user": ME}', '{"code": "cancelled", "user": ME, "text": None}']
