@@ -66,6 +66,7 @@ def desk(box):
 def install_train(home, script):
     (home / "train").write_text(f"#!/bin/sh\n{script}\n")
     (home / "train").chmod(0o755)
+    os.utime(home / "train", (1, 1))  # older than the stored jobs, which would note a change
 
 
 def columns(db, condition):

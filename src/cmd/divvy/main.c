@@ -59,7 +59,7 @@ static void add_group(struct text *t, enum subcommand_group group, bool all)
 
 static void add_subcommands(struct text *t, bool all)
 {
-    text_add(t, "divvy shares the GPUs of this server among users and jobs.\n\n"
+    text_add(t, "divvy shares the GPUs of this server among users and jobs.\n"
                 "  divvy [--root DIR] SUBCOMMAND [OPTIONS]\n");
     if (all)
         text_add(t, "  divvy --host SERVER,... gpus|queue|top [OPTIONS]\n");
