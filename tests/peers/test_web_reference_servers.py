@@ -82,9 +82,11 @@ def test_hgx(box, page):
             assert page.js("return document.documentElement.scrollHeight") == WALL[1]
             page.audit("hgx-board")
             page.emulate((1440, 900))
-            assert page.js("""return [...document.querySelectorAll('.answers b')].filter(b =>
-                b.getBoundingClientRect().right > Math.min(innerWidth, b.parentNode.getBoundingClientRect().right) + 1
-            ).map(b => b.innerText)""") == []
+            assert page.js("""
+                for (const detail of document.querySelectorAll('.answers span')) detail.append(', and many more words');
+                const right = (e) => e.getBoundingClientRect().right;
+                return [...document.querySelectorAll('.answers b')]
+                    .filter(b => right(b) > Math.min(innerWidth, right(b.parentNode)) + 1).map(b => b.innerText)""") == []
             page.screenshot("hgx-board-1440")
             server.shell("divvy-sim fault gpu5 none")
 
