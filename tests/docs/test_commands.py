@@ -100,6 +100,7 @@ INLINE = {
     "divvy verify --all": "takes seconds, and runs in the blocks of the installation guide",
     "sudo divvy verify --all": "the same",
     "divvy web": "runs until it is interrupted; tests/e2e/web runs it",
+    "sudo /usr/libexec/divvy/divvy-notify": "needs the package; tests/e2e/health/test_notify.py runs it",
     "journalctl -u": "needs systemd",
     "sudo journalctl -u": "the same",
     "ssh ": "needs another computer",
