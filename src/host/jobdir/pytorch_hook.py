@@ -17,6 +17,7 @@ PERIOD_SECONDS = 0.1
 EXIT_WAIT_SECONDS = 5
 CAPTURE_MODE_RELAXED = 2
 PEAKS_FILES = 64
+SPARE_OBJECTS = 10000  # far more than a check creates
 NOTE = (b"divvy: PyTorch's cache outgrew this job's share of the GPU, so Divvy releases unused blocks. "
         b"To turn that off, submit with DIVVY_PYTORCH_HOOK=off.\n")
 
@@ -79,10 +80,12 @@ class Watcher:
 
     def __init__(self):
         from _thread import RLock, start_new_thread  # now, before gevent or a test replaces them
+        from gc import get_threshold, set_threshold
         from time import sleep
         self.lock, self.start_thread, self.sleep = RLock(), start_new_thread, sleep
+        self.get_threshold, self.set_threshold = get_threshold, set_threshold
         self.stderr = quietly(file_of, 2)
-        self.cuda = self.pid = self.peaks = self.written = None
+        self.cuda = self.pid = self.peaks = self.written = self.threshold = None
         self.stopped = self.told = False
         self.tensors, self.reserved = {}, {}
 
@@ -144,14 +147,33 @@ class Watcher:
 
     def watch(self):
         try:
+            self.defer_collection()
             share = int(os.environ["DIVVY_GPU_MEM_BYTES"]) if has_file("trim") else 0
             self.relax_capture_mode()
             while not self.stopped:
+                self.allow_collection()
                 self.sleep(PERIOD_SECONDS)
+                self.defer_collection()
                 if quietly(self.check, share) and not self.told:
                     quietly(self.tell)
         except Exception:
             self.stop()
+        finally:
+            self.allow_collection()
+
+    def defer_collection(self):
+        """Python collects garbage in whichever thread creates objects, but Tk aborts if it is freed in this one.
+
+        Unlike gc.disable, a higher threshold does no harm if the program reads or inherits it meanwhile.
+        """
+        self.threshold = self.get_threshold()[0]
+        if self.threshold:
+            self.set_threshold(self.threshold + SPARE_OBJECTS)
+
+    def allow_collection(self):
+        """Keeps a threshold that the program has set meanwhile."""
+        if self.get_threshold()[0] == self.threshold + SPARE_OBJECTS:
+            self.set_threshold(self.threshold)
 
     def relax_capture_mode(self):
         """Then this thread does not invalidate a graph that another library captures."""
@@ -215,6 +237,12 @@ def restore_path():
         sys.path.append(os.getcwd())
 
 
+def hide_source(code):
+    """Otherwise coverage.py measures this file, and its report fails once the job's directory is gone."""
+    from _imp import _fix_co_filename
+    _fix_co_filename(code, "<Divvy's PyTorch hook>")
+
+
 def install():
     if sys.version_info >= (3, 7) and os.environ.get("DIVVY_PYTORCH_HOOK") not in ("off", "0"):
         sys.meta_path.insert(0, Watcher())
@@ -232,6 +260,7 @@ def load_hidden_sitecustomize():
         sys.modules.setdefault(__name__, this)
 
 
+quietly(hide_source, sys._getframe().f_code)
 quietly(restore_path)
 quietly(install)
 if HERE not in sys.path:

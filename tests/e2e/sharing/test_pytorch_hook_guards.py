@@ -105,6 +105,44 @@ def test_a_forked_worker_does_not_report_its_parents_memory(box, python):
     assert peaks(box) == [[1000, 1900]]
 
 
+def test_the_programs_garbage_is_not_freed_in_its_thread(python):
+    """Tk, which matplotlib uses wherever there is a display, would abort the process."""
+    python("""
+        import gc
+        threads, stats = [], torch.cuda.memory_stats_as_nested_dict
+        class Figure:
+            def __init__(self):
+                self.cycle = self
+            def __del__(self):
+                threads.append(_thread.get_ident())
+        init(), gc.collect(), Figure()
+        torch.cuda.memory_stats_as_nested_dict = lambda number: dict(stats(number), more=[[] for _ in range(3000)])
+        overflow(), gc.collect()
+        assert threads == [_thread.get_ident()]""")
+
+
+@pytest.mark.parametrize("threshold", [0, 5000])
+def test_the_programs_threshold_for_garbage_stays(python, threshold):
+    python(f"""
+        import gc
+        trim = torch.cuda.empty_cache
+        torch.cuda.empty_cache = lambda: (gc.set_threshold({threshold}), trim())
+        init(), overflow(), wait_for_checks(), torch.cuda.CUDAGraph().capture_begin()
+        wait(lambda: not _thread._count())
+        assert gc.get_threshold()[0] == {threshold}""")
+
+
+def test_a_coverage_tool_sees_no_file_of_the_hook(python):
+    """coverage.py passes over names in angle brackets. For any other, its report needs the source."""
+    python("""
+        files = set()
+        sys.settrace(lambda frame, *_: files.add(frame.f_code.co_filename))
+        import colorsys
+        torch.cuda.CUDAGraph().capture_begin()
+        sys.settrace(None)
+        assert [name[0] for name in files if "hook>" in name or name.endswith("hook/sitecustomize.py")] == ["<"]""")
+
+
 def test_its_thread_uses_the_relaxed_capture_mode(python):
     python("""
         import ctypes
