@@ -237,14 +237,14 @@ void balancer_release(struct balancer *b, uint64_t serial, uint64_t client,
 }
 
 void balancer_release_conversation(struct balancer *b, const struct conversation *conversation,
-                                   enum balancer_outcome outcome, int64_t now_us)
+                                   bool unserved, int64_t now_us)
 {
     uint64_t key = conversation_key(conversation);
     struct affinity_entry *entry = key ? affinity_find(&b->affinity, key, now_us) : NULL;
     if (!entry || !entry->open) /* a full table has forgotten it */
         return;
     entry->open--;
-    if (outcome == BALANCER_FAILED)
+    if (unserved)
         entry->serial = 0;
 }
 

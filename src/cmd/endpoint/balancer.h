@@ -83,9 +83,9 @@ int balancer_connect_to(struct balancer *b, uint64_t serial);
 /* To be called when that socket is closed. */
 void balancer_release(struct balancer *b, uint64_t serial, uint64_t client,
                       enum balancer_outcome outcome, int64_t now_us);
-/* Likewise, for the request's conversation. After a failure, a retry may go to any replica. */
+/* Likewise, for the request's conversation. If the replica failed or was full, a retry may go to any. */
 void balancer_release_conversation(struct balancer *b, const struct conversation *conversation,
-                                   enum balancer_outcome outcome, int64_t now_us);
+                                   bool unserved, int64_t now_us);
 
 /*
  * Renews the lists in the status. It first forgets failures after which no request has come for 10 minutes.

@@ -160,6 +160,14 @@ static void read_structure(struct conversation_reader *r, char c)
         ascend(r);
 }
 
+/* Each turn repeats a large image or document, and so is cut off at the same byte. */
+static void cut_off(struct conversation_reader *r)
+{
+    if (r->in_messages && !r->found.continued)
+        r->found.continued = hash_mix(r->hash, finish_hash(&r->string_hash));
+    r->done = true;
+}
+
 bool conversation_read(struct conversation_reader *r, const char *data, size_t len)
 {
     const char *p = data, *end = data + MIN_OF(len, CONVERSATION_READ_MAX - r->read_bytes);
@@ -170,7 +178,9 @@ bool conversation_read(struct conversation_reader *r, const char *data, size_t l
             read_structure(r, *p++);
     }
     r->read_bytes += (size_t)(p - data);
-    return !r->done && r->read_bytes < CONVERSATION_READ_MAX;
+    if (!r->done && r->read_bytes == CONVERSATION_READ_MAX)
+        cut_off(r);
+    return !r->done;
 }
 
 uint64_t conversation_key(const struct conversation *c)

@@ -7,7 +7,8 @@
  *           opening ^        continued ^
  *
  * The opening is all that precedes the first reply, and so the whole first request. Many
- * conversations may share it. The next two messages tell them apart.
+ * conversations may share it. The next two messages tell them apart. If the limit on reading comes
+ * before the end of the first reply, all that was read of the messages counts as `continued`.
  *
  * The messages are the top-level `messages` or `input` of a JSON body, as in the APIs of OpenAI,
  * Anthropic and Ollama. Only hashes of their texts are kept. Markup does not count, because clients
@@ -43,7 +44,7 @@ struct conversation_hash {
 
 /* Starts as all zeros. */
 struct conversation_reader {
-    struct conversation found; /* from the messages that are complete so far */
+    struct conversation found; /* so far */
     /* private */
     size_t read_bytes;
     bool done, in_string, escaped, after_string, in_messages;

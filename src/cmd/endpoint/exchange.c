@@ -103,7 +103,8 @@ void exchange_enter(struct exchange *c, enum stage stage)
     if (c->stage == RELAYING) {
         peer_close(&c->replica);
         balancer_release(&c->x->balancer, c->serial, c->session, outcome_of(c), c->x->now_us);
-        balancer_release_conversation(&c->x->balancer, &c->conversation.found, outcome_of(c),
+        bool unserved = outcome_of(c) == BALANCER_FAILED || c->response.status == 429;
+        balancer_release_conversation(&c->x->balancer, &c->conversation.found, unserved,
                                       c->x->now_us);
     }
     if (stage >= FLUSHING)
@@ -153,7 +154,7 @@ void exchange_refuse(struct exchange *c, const char *what)
 
 static void step(struct exchange *c)
 {
-    if (c->stage == ROUTING && !c->reads_ahead)
+    if (exchange_is_routable(c))
         exchange_route(c);
     if (exchange_is_unanswered(c) && exchange_client_is_gone(c))
         exchange_abandon(c);

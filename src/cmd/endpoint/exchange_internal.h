@@ -105,6 +105,11 @@ bool exchange_client_is_gone(struct exchange *c);
 
 /* ---- exchange_route.c: finding a replica ---- */
 
+/*
+ * Without a replica, a request does not wait for its messages. It is held, which wakes the service
+ * or calls off its sleep, and reads ahead meanwhile.
+ */
+bool exchange_is_routable(const struct exchange *c);
 /* Connects to a replica, answers a monitoring request, or holds the request. */
 void exchange_route(struct exchange *c);
 /* Each begins to relay `replica.out`, or fails like balancer_connect. */

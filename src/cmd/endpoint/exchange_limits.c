@@ -37,6 +37,8 @@ static void expire_suspicion(struct exchange *c)
 static void expire(struct exchange *c)
 {
     struct exchanges *x = c->x;
+    if (c->reads_ahead && exchange_is_routable(c)) /* before sleep is acknowledged */
+        exchange_route(c);
     int64_t waited_us = x->now_us - c->progress_us;
     bool slow = !c->trial && waited_us >= x->limits.client_timeout_us;
     bool hurries = x->stopping && !router_has_siblings(x->router);

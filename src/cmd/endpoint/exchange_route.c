@@ -12,6 +12,7 @@ int exchange_begin_relaying(struct exchange *c, int fd)
     if (fd < 0)
         return fd;
     c->replica.fd = fd;
+    c->reads_ahead = false; /* the balancer must get the same conversation back */
     c->relayed_since_us = c->asked_us = c->x->now_us;
     exchange_enter(c, RELAYING);
     return 0;
@@ -103,6 +104,11 @@ static bool is_suspect(const struct exchange *c)
     const struct exchanges *x = c->x;
     return c->request.kind == REQUEST_ORDINARY && x->rejected_us > x->used_us &&
            x->now_us - x->rejected_us < SUSPICION_US;
+}
+
+bool exchange_is_routable(const struct exchange *c)
+{
+    return c->stage == ROUTING && (!c->reads_ahead || !c->x->balancer.ready);
 }
 
 void exchange_route(struct exchange *c)

@@ -111,6 +111,18 @@ def test_messages_are_found_after_long_tool_lists_up_to_a_limit_and_never_logged
         assert b"I am" not in file.read_bytes() and b"Question" not in file.read_bytes()
 
 
+@pytest.mark.parametrize("size", [MIB // 2, 2 * MIB])
+def test_a_conversation_about_a_photo_stays_on_its_replica(endpoint, size):
+    replicas = link_replicas(endpoint, 3)
+
+    def home(name, turn):
+        photo = {"type": "image_url", "image_url": {"url": "data:image/jpeg;base64," + name * size}}
+        return ask(endpoint, replicas, body(name, turn, opening=[{"type": "text", "text": "What is this?"}, photo]))
+    first = [home(name, 0) for name in "ab"]
+    assert first[0] is not first[1]
+    assert [[home(name, turn) for name in "ab"] for turn in (1, 2)] == [first, first]
+
+
 def test_a_chunked_body_and_a_half_closed_client_are_served(endpoint):
     replicas = link_replicas(endpoint, 3)
     home = ask(endpoint, replicas, body("a"))
@@ -136,9 +148,11 @@ def test_a_client_that_stalls_or_leaves_before_its_messages_occupies_no_replica(
 
 def test_requests_that_were_held_keep_their_conversations(endpoint):
     replicas = [Replica(endpoint, serial) for serial in (1, 2, 3)]
-    data = body("a", tools="t" * 200000)
-    client = endpoint.client(post(data, path=PATH))
-    endpoint.wait(held=1)
+    data = body("a", tools="t" * 10000)
+    client = endpoint.client(post(data, path=PATH)[:-len(data)])
+    endpoint.wait(held=1)  # which wakes the service, however slow the upload is
+    client.send(data)
+    endpoint.catch_up()
     endpoint.link(*replicas)
     home, server, _ = accept_at_any(replicas)
     assert server.exactly(len(data)) == data
@@ -148,10 +162,30 @@ def test_requests_that_were_held_keep_their_conversations(endpoint):
     assert {ask(endpoint, replicas, body("a", turn)) for turn in (1, 2, 3)} == {home}
 
 
-def test_a_conversation_moves_when_its_request_fails_or_its_replica_leaves(endpoint):
+def test_an_upload_is_counted_when_sleep_is_acknowledged_and_arrives_whole(endpoint):
+    replica, = link_replicas(endpoint, 1)
+    data = body("a", 1, tools="t" * 300000)
+    client = endpoint.client(post(data, path=PATH)[:-200000])
+    endpoint.catch_up()
+    endpoint.link()
+    endpoint.control(sleep_request=1)
+    assert endpoint.wait(sleep_ack=1)["held"] == 1
+    endpoint.link(replica)
+    server, _ = replica.accept()
+    assert server.exactly(len(data) - 200000) == data[:-200000]
+    client.send(data[-200000:-100000])
+    assert server.exactly(100000) == data[-200000:-100000]
+    client.send(data[-100000:])
+    assert server.exactly(100000) == data[-100000:]
+    server.send(OK)
+    assert client.rest().endswith(b"ok")
+
+
+@pytest.mark.parametrize("status", [b"500", b"429"])
+def test_a_conversation_moves_when_its_request_fails_or_its_replica_leaves(endpoint, status):
     replicas = link_replicas(endpoint, 3)
     first = ask(endpoint, replicas, body("a"))
-    assert Open(endpoint, replicas, body("a", 1)).answer(OK.replace(b"200", b"500")) is first
+    assert Open(endpoint, replicas, body("a", 1)).answer(OK.replace(b"200", status)) is first
     second = ask(endpoint, replicas, body("a", 1))
     assert second is not first and ask(endpoint, replicas, body("a", 2)) is second
     link(endpoint, *(replica for replica in replicas if replica is not second))

@@ -107,6 +107,22 @@ def test_a_request_during_the_sleep_handshake_calls_it_off(box):
     assert request(s.port).json()["job"] > job
 
 
+@pytest.mark.slow
+def test_a_chat_that_is_being_uploaded_does_not_lose_the_gpu_to_a_waiting_job(box):
+    s = Sleeper(box)
+    replica = s.chat.wait_ready(1)[0]["job"]
+    job = s.divvy.submit("--slice", "7g.80gb", "--", "divvy-probe", "--seconds", "600")
+    data = json.dumps({"messages": [{"role": "user", "content": "x" * 1000}]}).encode()
+    connection = connect(s.port)
+    connection.request("POST", "/v1/chat/completions", data[:100], {"Content-Length": len(data)})
+    request(s.port, "/health")
+    s.sleep_after("0.1s")
+    s.wait_endpoint(open=1)
+    connection.send(data[100:])
+    assert answer(connection).json()["job"] == replica
+    s.divvy.wait_state(job, "running")
+
+
 def test_a_held_client_that_gives_up_is_not_passed_on(box):
     s = Sleeper(box)
     s.fall_asleep()
