@@ -11,16 +11,21 @@
 
 #define CONFLICT_MARK ".snapshot-"
 #define DEPTH_MAX 128
+#define LINK_MARK "/." /* begins the target of a link to the project, and of no job's own link */
 
 /* One walk over the snapshot. */
 struct pass {
     const struct snapshot_use *use;
     bool moves;       /* no job is running */
+    bool first;       /* a job starts, and no other is running */
+    bool ended;       /* a job has ended */
     int64_t since_ns; /* the jobs could see the project's files that are not newer */
     int depth;
     bool incomplete;     /* a result is still in the snapshot */
     size_t misplaced;    /* results that are not where the job wrote them */
     struct text message; /* about the first of them */
+    char *removed;       /* an entry of the project whose link or copy a job has removed */
+    char *copied_link;   /* a result that is a copy of a link */
 };
 
 /* One name, in the snapshot and in the project. */
@@ -87,6 +92,35 @@ static bool links_to(const char *path, const char *target)
     return !rest[0] || text_starts(rest, CONFLICT_MARK);
 }
 
+/* Returns the entry of the project for which a link was made, or NULL. Caller frees. */
+static char *linked_entry(const char *path)
+{
+    auto_free char *found = mem_new(PATH_MAX + 1);
+    if (readlink(path, found, PATH_MAX) < 0 || !text_starts(found, LINK_MARK "/"))
+        return NULL;
+    return text_dup(found + strlen(LINK_MARK));
+}
+
+/* A job may have taken the name just now. After other failures, the next first job adds the link. */
+static void link_to_project(const char *entry, const char *path)
+{
+    auto_free char *target = text_fmt(LINK_MARK "%s", entry);
+    (void)!symlink(target, path);
+}
+
+static bool is_linked(const struct pair *p)
+{
+    auto_free char *target = text_fmt(LINK_MARK "%s", p->outer);
+    return links_to(p->inner, target) || links_to(p->inner, p->outer);
+}
+
+/* True if an entry of the project has been there, unchanged, since the first job started. */
+static bool was_visible(const struct pass *s, const char *entry)
+{
+    struct stat st;
+    return lstat(entry, &st) == 0 && manifest_time_ns(st.st_ctim) < s->since_ns;
+}
+
 static bool is_missing(const char *path)
 {
     struct stat st;
@@ -114,7 +148,7 @@ static bool deliver(struct pass *s, const struct pair *p, const char *target, bo
     auto_free char *copy = text_dup(target);
     (void)file_mkdirs(dirname(copy), 0777, NULL); /* a checkout may have removed it */
     if (move(p->inner, target, replace) == 0) {
-        (void)!symlink(target, p->inner); /* or else the next job adds it */
+        link_to_project(target, p->inner);
         return true;
     }
     int error = errno;
@@ -156,6 +190,9 @@ static bool may_replace(const struct pass *s, const struct pair *p, const struct
 
 static void move_result(struct pass *s, const struct pair *p, const struct stat *inner)
 {
+    auto_free char *original = linked_entry(p->inner);
+    if (original && !s->copied_link)
+        s->copied_link = text_dup(p->outer);
     if (links_to(p->outer, p->inner))
         (void)unlink(p->outer); /* a directory cannot replace a link */
     if (is_missing(p->outer))
@@ -166,6 +203,20 @@ static void move_result(struct pass *s, const struct pair *p, const struct stat 
         deliver_beside(s, p);
 }
 
+/* The jobs that depend on the one that has ended must not read the version that it has replaced. */
+static void show_result(const struct pass *s, const struct pair *p, const struct stat *inner)
+{
+    bool shown = links_to(p->outer, p->inner);
+    if (s->ended && !shown && may_replace(s, p, inner)) {
+        auto_free char *link = text_fmt("%s/link", s->use->dir);
+        (void)unlink(link); /* left by a failure */
+        if (symlink(p->inner, link) == 0)
+            (void)rename(link, p->outer); /* or else the last job moves the file */
+    } else if (!shown && !manifest_find(&s->use->copies, p->name)) {
+        (void)!symlink(p->inner, p->outer); /* if the name is free */
+    }
+}
+
 static void visit_directory(struct pass *s, const struct pair *dir, bool copied);
 
 /* NOLINTNEXTLINE(misc-no-recursion): limited by DEPTH_MAX */
@@ -173,7 +224,7 @@ static void visit_entry(struct pass *s, const struct pair *p)
 {
     const struct manifest_entry *copy = manifest_find(&s->use->copies, p->name);
     struct stat st;
-    if (links_to(p->inner, p->outer)) {
+    if (is_linked(p)) {
         if (is_missing(p->outer)) /* or a job could not create that directory again */
             (void)unlink(p->inner);
         return;
@@ -188,23 +239,31 @@ static void visit_entry(struct pass *s, const struct pair *p)
     if (S_ISDIR(st.st_mode) && is_directory(p->outer) && !links_to(p->outer, p->inner)) {
         visit_directory(s, p, false);
         if (s->moves && rmdir(p->inner) == 0)
-            (void)!symlink(p->outer, p->inner); /* or else the next job adds it */
+            link_to_project(p->outer, p->inner);
     } else if (s->moves) {
         move_result(s, p, &st);
-    } else if (!copy) {
-        (void)!symlink(p->inner, p->outer); /* if the name is free */
+    } else {
+        show_result(s, p, &st);
     }
 }
 
 /* For an entry that only the project has. */
-static void link_entry(const struct pass *s, const struct pair *p, bool copied)
+static void link_entry(struct pass *s, const struct pair *p, bool copied)
 {
     /* A submodule's .git is a file with a relative path, which git would fail to follow. */
     bool git_file = text_same(file_base_name(p->outer), ".git") && !is_directory(p->outer);
-    if (links_to(p->outer, p->inner))
+    if (links_to(p->outer, p->inner)) {
         (void)unlink(p->outer); /* the job has removed that result */
-    else if (copied && !s->moves && !git_file)
-        (void)!symlink(p->outer, p->inner); /* a job may have taken the name just now */
+        return;
+    }
+    if (git_file)
+        return;
+    /* After `rm scores.csv`, a new link would make the job append to the old rows. */
+    bool removed = !s->first && was_visible(s, p->outer);
+    if (removed && !s->removed)
+        s->removed = text_dup(p->outer);
+    if (copied && !s->moves && !removed)
+        link_to_project(p->outer, p->inner);
 }
 
 /*
@@ -216,7 +275,7 @@ static void remove_links(const struct pair *dir)
     AUTO(listing) struct listing inner = list(dir->inner);
     for (int i = 0; i < inner.count; i++) {
         AUTO(pair) struct pair p = pair_below(dir, inner.entries[i]->d_name);
-        if (links_to(p.inner, p.outer))
+        if (is_linked(&p))
             (void)unlink(p.inner); /* the next job adds it again */
     }
 }
@@ -232,7 +291,7 @@ static void visit_directory(struct pass *s, const struct pair *dir, bool copied)
     for (int i = 0; i < inner.count; i++) {
         const struct dirent *entry = inner.entries[i];
         /* The logs of a large sweep are thousands of links, which need no system call. */
-        if (!s->moves && entry->d_type == DT_LNK && map_get_name(&outer.by_name, entry->d_name))
+        if (!s->ended && entry->d_type == DT_LNK && map_get_name(&outer.by_name, entry->d_name))
             continue;
         AUTO(pair) struct pair p = pair_below(dir, entry->d_name);
         visit_entry(s, &p);
@@ -248,12 +307,75 @@ static void visit_directory(struct pass *s, const struct pair *dir, bool copied)
         remove_links(dir);
 }
 
+static bool is_beside_copies(const struct pass *s, const char *name)
+{
+    const char *slash = strrchr(name, '/');
+    auto_free char *dir = slash ? text_fmt("%.*s", (int)(slash - name), name) : NULL;
+    return !dir || manifest_find(&s->use->copies, dir);
+}
+
+/*
+ * After `mv best.pt previous.pt`, the link would come to show the next best.pt. The project's entry
+ * takes the link's place, and returns under its new name like any result.
+ */
+static void follow_rename(const struct pass *s, const struct pair *p)
+{
+    auto_free char *entry = linked_entry(p->inner);
+    if (!entry || text_same(entry, p->outer) || is_linked(p))
+        return;
+    auto_free char *parent = text_fmt("%s/", s->use->parent);
+    if (!text_starts(entry, parent))
+        return;
+    const char *name = entry + strlen(parent);
+    if (!is_beside_copies(s, name)) /* the job has built its own link from the target of one */
+        return;
+    auto_free char *old_name = text_fmt("%s/tree/%s", s->use->dir, name);
+    auto_free char *still_linked = linked_entry(old_name);
+    if (text_same(still_linked, entry) || is_missing(entry)) /* the link was copied */
+        return;
+    if (is_directory(entry))
+        (void)unlink(p->inner); /* a directory cannot replace a link */
+    if (rename(entry, p->inner) < 0)
+        link_to_project(entry, p->inner);
+}
+
+/* New directories can be huge, so only their own entries count: `mv best.pt old/`. */
+/* NOLINTNEXTLINE(misc-no-recursion): limited by the depth of the copies */
+static void follow_renames(const struct pass *s, const struct pair *dir, bool copied)
+{
+    AUTO(listing) struct listing inner = list(dir->inner);
+    for (int i = 0; i < inner.count; i++) {
+        if (inner.entries[i]->d_type == DT_REG)
+            continue;
+        AUTO(pair) struct pair p = pair_below(dir, inner.entries[i]->d_name);
+        struct stat st;
+        bool directory =
+            inner.entries[i]->d_type != DT_LNK && lstat(p.inner, &st) == 0 && S_ISDIR(st.st_mode);
+        if (!directory)
+            follow_rename(s, &p);
+        else if (copied)
+            follow_renames(s, &p, manifest_find(&s->use->copies, p.name) != NULL);
+    }
+}
+
+static void pass_done(struct pass *s)
+{
+    text_done(&s->message);
+    free(s->removed);
+    free(s->copied_link);
+}
+
 static void walk(struct pass *s)
 {
+    struct stat since;
+    if (fstatat(s->use->fd, "since", &since, 0) == 0)
+        s->since_ns = manifest_time_ns(since.st_mtim);
     AUTO(pair)
     struct pair top = { .name = text_dup(""),
                         .inner = text_fmt("%s/tree", s->use->dir),
                         .outer = text_dup(s->use->parent) };
+    if (!s->first)
+        follow_renames(s, &top, true);
     visit_directory(s, &top, true);
 }
 
@@ -285,27 +407,27 @@ int snapshot_enter(const char *dir, struct snapshot_use *ret, struct err *e)
     ret->in_use = open_locked(ret, "in-use", LOCK_SH);
     if (ret->in_use < 0)
         return err_sys(e, "cannot lock it");
+    AUTO(pass) struct pass s = { .use = ret };
+    s.first = flock(ret->in_use, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
+    (void)flock(ret->in_use, LOCK_SH); /* as in open_locked; a failed change drops the lock */
     auto_close int since = openat(ret->fd, "since", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    walk(&(struct pass){ .use = ret });
+    walk(&s);
     return 0;
 }
 
 void snapshot_refresh(const struct snapshot_use *u)
 {
     auto_close int busy = open_locked(u, "busy", LOCK_EX);
-    walk(&(struct pass){ .use = u });
+    AUTO(pass) struct pass s = { .use = u };
+    walk(&s);
 }
 
 void snapshot_leave(struct snapshot_use *u, struct text *message)
 {
     auto_close int busy = open_locked(u, "busy", LOCK_EX);
     auto_close int in_use = take_fd(u->in_use); /* closed before `busy` */
-    struct pass s = { .use = u,
-                      .moves = flock(in_use, LOCK_EX | LOCK_NB) == 0,
-                      .message = TEXT_INIT };
-    struct stat since;
-    if (fstatat(u->fd, "since", &since, 0) == 0)
-        s.since_ns = manifest_time_ns(since.st_mtim);
+    AUTO(pass) struct pass s = { .use = u, .ended = true, .message = TEXT_INIT };
+    s.moves = flock(in_use, LOCK_EX | LOCK_NB) == 0;
     walk(&s);
     if (s.moves && !s.incomplete)
         (void)unlinkat(u->fd, "since", 0); /* an older time only keeps more files */
@@ -313,7 +435,14 @@ void snapshot_leave(struct snapshot_use *u, struct text *message)
     if (s.misplaced > 1)
         text_addf(message, "; %zu more results were renamed or stay in the snapshot",
                   s.misplaced - 1);
-    text_done(&s.message);
+    if (s.moves && s.removed)
+        text_addf(message,
+                  "%swhat a job removes from its snapshot stays in the project, such as %s",
+                  message->len ? "; " : "", s.removed);
+    if (s.copied_link)
+        text_addf(message,
+                  "%s%s is only a link, because a job copied one; cp -L copies the contents",
+                  message->len ? "; " : "", s.copied_link);
 }
 
 void snapshot_use_done(struct snapshot_use *u)

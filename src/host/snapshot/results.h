@@ -4,7 +4,11 @@
  * Each entry of the project that was not copied appears in the snapshot as a link, so jobs read and
  * write data/ and an existing runs/ in place. What a job creates beside the copies is at first only
  * in the snapshot. The project gets a link to it, because moving it would disturb a running program.
- * The last job to end moves it to the project, and leaves a link in the snapshot.
+ * The last job to end moves it to the project, and leaves a link in the snapshot. A new version of a
+ * file gets such a link when any job ends.
+ *
+ * If a job renames a link, the project's entry is renamed. If it removes one, the entry stays in the
+ * project, and out of the snapshot until no job is running.
  *
  * Nothing is deleted except these links. A result replaces a file of the project only if the job
  * would have done so without a snapshot, and nobody else has changed that file. Otherwise it gets the
@@ -40,7 +44,7 @@ struct snapshot_use {
 int snapshot_enter(const char *dir, struct snapshot_use *ret, struct err *e);
 /* Updates the links in both directions. */
 void snapshot_refresh(const struct snapshot_use *u);
-/* Appends a sentence to `message` if a result is not where the job wrote it. */
+/* Appends a sentence to `message` if the project is not as the jobs would have left it. */
 void snapshot_leave(struct snapshot_use *u, struct text *message);
 void snapshot_use_done(struct snapshot_use *u);
 

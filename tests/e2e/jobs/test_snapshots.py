@@ -137,6 +137,47 @@ def test_a_job_replaces_files_as_usual_but_never_an_edit(divvy, project):
 
 
 @pytest.mark.slow
+def test_a_job_that_renames_earlier_results_keeps_them(divvy, project):
+    write(project, {"log": "second", "log.1": "first", "runs/model": "earlier", "best.pt": "good", "last.pt": "last"})
+    job = submit(divvy, project, "--", "sh", "-ec",
+                 "mv log.1 log.2; mv log log.1; printf third >new; mv new log; mv runs runs.old; mkdir old\n"
+                 "mv best.pt old; printf better >new; mv new best.pt; cp -r last.pt backup.pt")
+    assert "backup.pt is only a link" in finish(divvy, job)
+    assert remove(divvy, *snapshots(project)).returncode == 0
+    expected = {"log": "third", "log.1": "second", "log.2": "first", "runs.old/model": "earlier",
+                "old/best.pt": "good", "best.pt": "better", "last.pt": "last"}
+    assert {name: (project / name).read_text() for name in expected} == expected
+    assert not (project / "runs").exists()
+
+
+@pytest.mark.slow
+def test_a_removed_file_does_not_return_while_the_job_runs(divvy, box, project):
+    write(project, {"scores.csv": "old\n", "stale.pt": "",
+                    "train.sh": 'rm scores.csv stale.pt; touch "$1.started"\n' + WAIT + "echo new >>scores.csv\n"})
+    job = submit(divvy, project, "--", "sh", "train.sh", box.folder / "go")
+    until((box.folder / "go.started").exists, "the job runs")
+    finish(divvy, submit(divvy, project, "--", "true"))
+    (box.folder / "go").touch()
+    assert f"stays in the project, such as {project}/stale.pt" in finish(divvy, job)
+    assert (project / "scores.csv").read_text() == "new\n"
+    assert finish(divvy, submit(divvy, project, "--", "ls", "stale.pt")) == "stale.pt\n"
+
+
+@pytest.mark.slow
+def test_a_dependent_job_reads_new_versions_while_the_snapshot_is_in_use(divvy, box, project):
+    write(project, {"best.pt": "old\n", "wait.sh": 'touch "$1.started"\n' + WAIT})
+    other = submit(divvy, project, "--", "sh", "wait.sh", box.folder / "go")
+    until((box.folder / "go.started").exists, "the job runs")
+    train = submit(divvy, project, "--", "sh", "-c", "echo better >new; mv new best.pt; echo tuned >base.yaml")
+    test = divvy.submit("-d", f"afterok:{train}", "--", "cat", "best.pt", "base.yaml", cwd=project)
+    assert finish(divvy, test).endswith("better\ntuned\n")
+    (box.folder / "go").touch()
+    assert finish(divvy, other) == ""
+    assert remove(divvy, *snapshots(project)).returncode == 0
+    assert [(project / name).read_text() for name in ("best.pt", "base.yaml")] == ["better\n", "tuned\n"]
+
+
+@pytest.mark.slow
 def test_jobs_in_two_snapshots_keep_both_results_of_the_same_name(divvy, box, project):
     jobs = []
     for version in "ab":
@@ -171,6 +212,17 @@ def test_jobs_see_earlier_results_and_a_rerun_keeps_the_snapshot(divvy, project)
     assert finish(divvy, divvy.submit("--again", second, "--snapshot")) == "old\nnewest\n"
     refused = divvy.run("submit", "--again", divvy.submit("--", "true"), "--snapshot", check=False)
     assert refused.returncode == 2 and "this job has none" in refused.stderr
+
+
+@pytest.mark.slow
+def test_a_corrected_rerun_gives_its_restored_dependents_the_same_files(divvy, project):
+    train = submit(divvy, project, "--hold", "--", "grep", "new", "base.yaml")
+    test = submit(divvy, project, "-d", f"afterok:{train}", "--", "cat", "base.yaml")
+    divvy.run("release", train)
+    assert divvy.run("wait", train, test, check=False).returncode
+    write(project, {"base.yaml": "new\n"})
+    note = divvy.run("submit", "--again", train, "--failed", "--snapshot").stderr
+    assert finish(divvy, re.search(rf"#{test} as #(\d+)", note)[1]) == "new\n"
 
 
 @pytest.mark.slow
