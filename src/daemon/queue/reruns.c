@@ -211,6 +211,7 @@ struct candidate {
 
 struct search {
     struct daemon *daemon;
+    json_t *move;       /* to a new snapshot, or NULL */
     struct map origins; /* set of the origin_of what has been rerun */
     struct candidate *items;
     size_t count, alloc;
@@ -279,11 +280,13 @@ static struct job_runs restorable_jobs(const struct search *s, const struct cand
 }
 
 static int restore(struct daemon *d, const struct api_caller *who, const struct job_runs *runs,
-                   uint64_t *ret_id, struct err *e)
+                   json_t *move, uint64_t *ret_id, struct err *e)
 {
     AUTO(job_spec) struct job_spec s = { .name = NULL };
     AUTO(text) struct text unused = TEXT_INIT; /* only what is met or needless can be dropped */
     int r = rerun_read_spec(d, runs->items[0].id, &s, e);
+    if (r == 0 && move)
+        r = rerun_move_snapshot(move, &s, e);
     if (r == 0)
         r = narrow_array(&s, runs, e);
     if (r == 0)
@@ -315,7 +318,7 @@ static bool restore_candidate(struct search *s, const struct api_caller *who, st
     if (!runs.count)
         return false;
     depend_list_done(&c->depend);
-    if (restore(s->daemon, who, &runs, &id, &e) < 0) {
+    if (restore(s->daemon, who, &runs, s->move, &id, &e) < 0) {
         text_addf(rerun_note(notes), "cannot restore #%" PRIu64 ": %s", c->id, e.text);
         return false;
     }
@@ -329,9 +332,10 @@ static bool restore_candidate(struct search *s, const struct api_caller *who, st
 }
 
 uint64_t rerun_restore_dependents(struct daemon *d, const struct api_caller *who,
-                                  const uint64_t *ids, size_t count, struct text *notes)
+                                  const uint64_t *ids, size_t count, json_t *move,
+                                  struct text *notes)
 {
-    AUTO(search) struct search s = { .daemon = d };
+    AUTO(search) struct search s = { .daemon = d, .move = move };
     struct restored done = { .names = TEXT_INIT };
     for (size_t i = 0; i < count; i++)
         add_origin(&s, ids[i]);
