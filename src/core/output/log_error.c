@@ -80,16 +80,50 @@ static bool begins_with_class(const char *line)
     return upper && lower && (!*line || *line == ':');
 }
 
+static bool ends_line(const char *log, size_t at, size_t len)
+{
+    return at >= len || strchr("\r\n", log[at]); /* or a NUL */
+}
+
+/* Returns the offset behind the escape sequence whose ESC precedes `at` (ECMA-48). */
+static size_t skip_escape(const char *log, size_t at, size_t len)
+{
+    if (ends_line(log, at, len))
+        return at;
+    if (log[at] == ']') { /* a hyperlink or a title, up to BEL or another escape sequence */
+        while (!ends_line(log, at, len) && !strchr("\a\033", log[at]))
+            at++;
+        return at + (at < len && log[at] == '\a');
+    }
+    unsigned char lowest_final = log[at] == '[' ? '@' : '0';
+    at += log[at] == '[';
+    while (!ends_line(log, at, len) && (unsigned char)log[at] < lowest_final)
+        at++;
+    return at + !ends_line(log, at, len);
+}
+
+static void erase_character(struct text *t)
+{
+    while (t->len && ((unsigned char)t->buf[--t->len] & 0xc0) == 0x80)
+        continue; /* within a UTF-8 sequence */
+    t->buf[t->len] = '\0';
+}
+
 /* Returns the offset of the next line. Progress bars end their lines with CR. */
 static size_t read_line(const char *log, size_t at, size_t len, struct text *ret)
 {
     text_add(ret, "");
-    for (bool in_escape = false; at < len && log[at] && !strchr("\r\n", log[at]); at++) {
-        unsigned char byte = (unsigned char)log[at];
-        if (in_escape || byte == '\033')
-            in_escape = !isalpha(byte);
-        else if (ret->len || !isspace(byte))
-            text_addn(ret, byte == '\t' ? " " : log + at, 1);
+    for (size_t backspaces = 0; !ends_line(log, at, len);) {
+        char byte = log[at++];
+        if (byte == '\033') {
+            at = skip_escape(log, at, len);
+        } else if (byte == '\b') { /* it erases nothing until more text follows */
+            backspaces++;
+        } else if (ret->len || !isspace((unsigned char)byte)) {
+            for (; backspaces; backspaces--)
+                erase_character(ret);
+            text_addn(ret, byte == '\t' ? " " : &byte, 1);
+        }
     }
     return at + 1;
 }

@@ -155,6 +155,21 @@ def test_the_table_has_the_peak_of_gpu_memory(divvy, box):
     assert re.search(r"\n1_0 +cancelled +\w+ +2\.\d GiB ", on_terminal(divvy, "show"))
 
 
+@pytest.mark.slow
+def test_the_last_line_is_what_a_terminal_would_show(divvy, box):
+    long = "acc=0.9 " + "x" * 5000
+    lines = {b"\033]8;;http://host\033\\run\033]8;;\033\\ 0.9\033(B\033[m\n": "run 0.9",
+             b"\033]0;title\a\03370.9\0338\r\n": "0.9",
+             "loss 0.5 准\b\b\b\b\b0.1\b\b\b\n".encode(): "loss 0.1",
+             b"acc 0.9" + b"\n" * 5000: "acc 0.9",
+             long.encode(): long[:50],
+             long.encode() * 10: "..." + "x" * 47}
+    for index, data in enumerate(lines):
+        (box.folder / f"log{index}").write_bytes(data)
+    job = ended(divvy, "--param", f"n=0..{len(lines) - 1}", "--", "cat", "log{n}")
+    assert [row["last_line"][:50] for row in read_csv(divvy, job)] == list(lines.values())
+
+
 def test_a_log_that_is_not_a_tasks_own_gives_no_line(divvy, box):
     job = ended(divvy, "--array", "0-3", "--", "echo", "result")
     logs = [box.folder / f"divvy-{job}_{index}.out" for index in range(4)]

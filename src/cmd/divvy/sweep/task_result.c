@@ -13,8 +13,9 @@
 #include "core/output/log_error.h"
 
 #define LAST_LINE_BYTES 4096 /* of the end of a log */
-#define ERROR_BYTES 32768    /* the same for a failed task: a launcher's report follows the error */
+#define ERROR_BYTES 32768    /* for a long line, or an error that a launcher's report follows */
 #define LINE_COLUMNS 1000
+#define CUT_MARK "..." /* precedes a line whose start was not read */
 
 void task_result_done(struct task_result *r)
 {
@@ -33,11 +34,11 @@ void task_results_done(struct task_results *l)
     free(l->items);
 }
 
-static void add_tail(struct text *log, const struct job_view *v, bool errors, char **ret_path)
+static void add_tail(struct text *log, const struct job_view *v, bool errors, off_t most,
+                     char **ret_path)
 {
     struct stat st;
     char tail[ERROR_BYTES];
-    off_t most = v->state == JOB_FAILED ? ERROR_BYTES : LAST_LINE_BYTES;
     uint32_t task = v->exit.task > 0 ? (uint32_t)v->exit.task : 0;
     auto_close int fd = job_output_open(v, task, errors, ret_path, NULL);
     if (fd < 0 && task) /* its processes share one file */
@@ -45,6 +46,8 @@ static void add_tail(struct text *log, const struct job_view *v, bool errors, ch
     if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
         return;
     ssize_t len = pread(fd, tail, (size_t)most, st.st_size > most ? st.st_size - most : 0);
+    if (len > 0 && st.st_size > most && tail[0] != '\n')
+        text_add(log, CUT_MARK);
     text_addn(log, tail, len > 0 ? (size_t)len : 0);
     text_add(log, "\n");
 }
@@ -64,12 +67,19 @@ static char *printable(char *line)
 static void read_log(const struct job_view *v, struct task_result *r)
 {
     AUTO(text) struct text log = TEXT_INIT;
-    add_tail(&log, v, false, &r->output);
+    add_tail(&log, v, false, LAST_LINE_BYTES, &r->output);
+    r->last_line = printable(log_last_line(log.buf, log.len));
+    bool whole = r->last_line && !text_starts(r->last_line, CUT_MARK);
+    if (whole && v->state != JOB_FAILED)
+        return;
+    text_clear(&log);
+    free(r->last_line);
+    add_tail(&log, v, false, ERROR_BYTES, NULL);
     r->last_line = printable(log_last_line(log.buf, log.len));
     if (v->state != JOB_FAILED || v->exit.kind == EXIT_NOT_STARTED)
         return;
     if (v->error)
-        add_tail(&log, v, true, NULL);
+        add_tail(&log, v, true, ERROR_BYTES, NULL);
     r->error = printable(log_find_error(log.buf, log.len, NULL));
 }
 
