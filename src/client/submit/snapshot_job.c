@@ -35,6 +35,17 @@ static char *copy_of(const struct job_snapshot *s, const char *path)
     return text_fmt("%s/tree/%s", s->dir, name);
 }
 
+/* For /home/a/net/conf/{model}.yaml, the directory that precedes the placeholder decides. */
+static char *copy_of_pattern(const struct job_snapshot *s, const char *path)
+{
+    const char *rest = memrchr(path, '/', strcspn(path, "{"));
+    if (!rest || !strchr(rest, '{'))
+        return NULL;
+    auto_free char *dir = text_fmt("%.*s", (int)(rest - path), path);
+    auto_free char *copy = copy_of(s, dir);
+    return copy ? text_fmt("%s%s", copy, rest) : NULL;
+}
+
 /* Also in --config=/home/a/net/base.yaml. */
 static void redirect_arguments(const struct job_snapshot *s, char **argv)
 {
@@ -43,10 +54,28 @@ static void redirect_arguments(const struct job_snapshot *s, char **argv)
         const char *path = equals && **argv != '/' ? equals + 1 : *argv;
         auto_free char *copy = copy_of(s, path);
         if (!copy)
+            copy = copy_of_pattern(s, path);
+        if (!copy)
             continue;
         auto_free char *old = *argv;
-        bool slash = path[strlen(path) - 1] == '/';
+        bool slash = path[strlen(path) - 1] == '/' && copy[strlen(copy) - 1] != '/';
         *argv = text_fmt("%.*s%s%s", (int)(path - old), old, copy, slash ? "/" : "");
+    }
+}
+
+/* Paths in the values of parameters and in a shell's command are not redirected. */
+static void warn_of_working_copy(struct job_snapshot *s, const char *text)
+{
+    auto_free char *words = s->warned ? NULL : text_dup(text);
+    for (char *rest = words, *word; (word = strsep(&rest, " \t\n,;=&|'\""));) {
+        auto_free char *copy = copy_of(s, word);
+        if (!copy)
+            continue;
+        text_make_printable(word);
+        subcommand_note(
+            "%s leads to your working copy and not to the snapshot; use a relative path", word);
+        s->warned = true;
+        return;
     }
 }
 
@@ -206,6 +235,9 @@ int job_snapshot_apply(const struct session *session, struct job_snapshot *s, st
     redirect_python(s, spec);
     redirect_search_path(s, &spec->env, "PATH");
     redirect_arguments(s, spec->argv);
+    warn_of_working_copy(s, spec->params);
+    for (char **word = spec->argv; *word; word++)
+        warn_of_working_copy(s, *word);
     redirect_directory(s, &spec->submit_dir);
     redirect_directory(s, &spec->cwd);
     return 0;

@@ -17,6 +17,7 @@
 struct job_snapshot {
     char *dir; /* NULL: not created yet */
     struct project_files project;
+    bool warned; /* of a path into the working copy */
 };
 
 /* Says on standard error where a new snapshot is. Errors begin with "--snapshot". */

@@ -226,6 +226,19 @@ def test_a_corrected_rerun_gives_its_restored_dependents_the_same_files(divvy, p
 
 
 @pytest.mark.slow
+def test_absolute_paths_in_a_sweep_lead_to_the_copy_or_get_a_warning(divvy, box):
+    project = repository(box.folder.resolve() / "net", {"base.yaml": "old\n"})
+    job = submit(divvy, project, "--hold", "--param", "name=base", "--", "cat", project / "{name}.yaml")
+    write(project, {"base.yaml": "edited\n"})
+    assert finish(divvy, job) == "old\n"
+    for words, warns in ((["--param", f"v={project}/base.yaml,x", "--", "cat", "{v}"], True),
+                         (["--", "sh", "-c", f"cd {project}; true"], True),
+                         (["--", "cat", project / "base.yaml"], False)):
+        said = divvy.run("submit", "--snapshot", "--hold", *words, cwd=project).stderr
+        assert ("leads to your working copy" in said) == warns, words
+
+
+@pytest.mark.slow
 def test_a_batch_file_and_a_script_in_a_subdirectory(divvy, project):
     write(project, {"tools/go.sh": '#!/bin/sh\ncat "$(dirname "$0")/../base.yaml"\n', "jobs": "cat base.yaml\n" * 2})
     jobs = divvy.json("submit", "--snapshot", "--hold", "--batch", "jobs", cwd=project)["ids"]
