@@ -30,6 +30,18 @@ static bool may_be_shared(const char *pattern)
     return !has_specifier(pattern, 'A') || !has_specifier(pattern, 'a');
 }
 
+/* Drops empty and "." components. */
+static void simplify_path(char *path)
+{
+    char *to = path;
+    for (const char *at = path; *at; at++)
+        if (text_starts(at, "/./"))
+            at++;
+        else if (!text_starts(at, "//"))
+            *to++ = *at;
+    *to = '\0';
+}
+
 /* Returns true if the file has several writers. */
 static bool visit_file(struct shared_outputs *o, const char *name, bool truncates, bool add)
 {
@@ -62,6 +74,7 @@ static bool visit_task(struct shared_outputs *o, const struct job_spec *s, unsig
         bool by_array = has_specifier(patterns[i], 'A');
         auto_free char *path = by_array ? text_fmt("%s\n%u", patterns[i], number)
                                         : job_array_output(patterns[i], 0, index);
+        simplify_path(path);
         shared |= visit_file(o, path, !s->append, add);
     }
     return shared;

@@ -92,6 +92,8 @@ char *submit_warn_request(const struct daemon *d, const struct request *r);
 const char *submit_warn_limits(const struct daemon *d, const struct job_spec *s);
 /* The job may get a slice or GPU below --gpu-mem, or has a larger one. Replaces *note, which may be NULL. */
 void submit_note_size(const struct daemon *d, uint64_t id, char **note);
+/* Adds a note if aftercorr pairs a task of job `id` with one that has other parameter values. */
+void submit_note_pairs(struct daemon *d, const struct job_spec *s, uint64_t id, struct text *t);
 /* Adds what submit_check reduced, and how many GPUs the job's CPUs or RAM count as. */
 void submit_note_node(const struct daemon *d, const struct job_spec *s, uint64_t id,
                       struct text *t);

@@ -61,6 +61,7 @@ static char *notes_of(struct daemon *d, const struct job_spec *s, uint64_t id, b
     if (terms)
         text_addf(&t, "%s%s", t.len ? ". " : "", terms);
     submit_note_node(d, s, id, &t);
+    submit_note_pairs(d, s, id, &t);
     const char *unenforced = submit_warn_limits(d, s);
     if (unenforced)
         text_addf(&t, "%s%s", t.len ? ". " : "", unenforced);

@@ -6,6 +6,8 @@
 
 #include "core/gpu/gpu_model_match.h"
 #include "core/gpu/shared_gpu_capacity.h"
+#include "core/job/job_array.h"
+#include "core/job/job_params.h"
 #include "core/messages/mig_obstacle.h"
 #include "core/messages/reason.h"
 #include "core/plan/fixed_mode.h"
@@ -14,6 +16,8 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/queue/queue.h"
+
+#define PAIRS_COMPARED 100u /* of the first tasks, besides the last */
 
 static void add_options(struct text *t, const struct request *r)
 {
@@ -250,4 +254,71 @@ void submit_note_size(const struct daemon *d, uint64_t id, char **note)
         return;
     auto_free char *rest = *note;
     *note = rest ? text_fmt("%s. %s", slice, rest) : take_ptr(slice);
+}
+
+static int take_owner(const struct job_row *row, void *uid)
+{
+    *(uid_t *)uid = row->uid;
+    return 0;
+}
+
+/* Another user's values are private. */
+static bool is_owned_by(struct daemon *d, uint64_t id, uid_t uid)
+{
+    uid_t owner = (uid_t)-1;
+    struct job_query query = { .id = id, .limit = 1 };
+    return store_each_job(d->store, &query, take_owner, &owner, NULL) >= 0 && owner == uid;
+}
+
+static bool note_pair(const struct job_spec *s, const struct job_spec *other, uint64_t other_id,
+                      uint32_t index, struct text *t)
+{
+    auto_json json_t *own = job_params_values(s->params, index);
+    auto_json json_t *theirs = job_params_values(other->params, index);
+    const char *name;
+    json_t *value;
+    json_object_foreach(own, name, value)
+    {
+        const char *awaited = json_get_text(theirs, name);
+        if (!awaited || text_same(awaited, json_string_value(value)))
+            continue;
+        auto_free char *note = text_fmt(
+            "aftercorr pairs tasks by index: task %u has %s=%s, but waits for #%" PRIu64
+            "_%u with %s=%s; to pair them by value, repeat that job's --param options in order",
+            index, name, json_string_value(value), other_id, index, name, awaited);
+        text_make_printable(note);
+        text_addf(t, "%s%s", t->len ? ". " : "", note);
+        return true;
+    }
+    return false;
+}
+
+static void note_pairs_with(struct daemon *d, const struct job_spec *s, uint64_t other_id,
+                            struct text *t)
+{
+    AUTO(job_spec) struct job_spec other = { .name = NULL };
+    AUTO(job_array) struct job_array tasks = { .indices = NULL };
+    if (store_job_spec(d->store, other_id, &other, NULL) < 0 || !other.params)
+        return;
+    if (job_array_parse(s->array, &tasks, NULL) < 0)
+        return;
+    int combinations = job_params_count(other.params, NULL);
+    for (size_t i = 0; i < tasks.count; i++) {
+        bool compared = i < PAIRS_COMPARED || i + 1 == tasks.count;
+        if (!compared || (int64_t)tasks.indices[i] >= combinations)
+            continue;
+        if (note_pair(s, &other, other_id, tasks.indices[i], t))
+            return;
+    }
+}
+
+void submit_note_pairs(struct daemon *d, const struct job_spec *s, uint64_t id, struct text *t)
+{
+    AUTO(depend_list) struct depend_list l = { .items = NULL };
+    const struct job *j = s->params && s->array ? jobs_find(d, id) : NULL;
+    if (!j || !s->dependency || depend_parse(s->dependency, &l, NULL) < 0)
+        return;
+    for (size_t i = 0; i < l.count; i++)
+        if (l.items[i].kind == DEPEND_AFTERCORR && is_owned_by(d, l.items[i].id, j->uid))
+            note_pairs_with(d, s, l.items[i].id, t);
 }

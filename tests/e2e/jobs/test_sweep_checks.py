@@ -19,7 +19,7 @@ def test_tasks_with_the_same_output_keep_all_results(divvy, box):
 @pytest.mark.slow
 def test_only_the_lines_of_a_batch_file_that_share_a_file_append(divvy, box):
     (box.folder / "own.log").write_text("earlier\n")
-    (box.folder / "jobs").write_text("-o all.log -- echo 1\n-o own.log -- echo 2\n-e all.log -- sh -c 'echo 3 >&2'\n")
+    (box.folder / "jobs").write_text("-o all.log -- echo 1\n-o own.log -- echo 2\n-e .//./all.log -- sh -c 'echo 3 >&2'\n")
     done = divvy.run("submit", "--name", "turn", "-d", "singleton", "--batch", "jobs")
     assert done.stderr.count("all.log, so they append") == 1
     divvy.run("wait", *done.stdout.split())
@@ -34,6 +34,16 @@ def test_only_shared_names_that_would_be_truncated_get_a_note(divvy):
     for options in ([], ["-o", "%a.log"], ["-o", "%j.log"], ["-o", "/dev/null"], ["--append", "-o", "all.log"],
                     ["-o", "%a.log", "-e", "%a.log"]):
         assert said(divvy, *options, *sweep) == "", options
+
+
+def test_aftercorr_names_tasks_that_it_pairs_with_other_values(divvy):
+    train = divvy.submit("--hold", "--param", "lr=a,b", "--param", "seed=1..3", "--", "echo", "{lr}", "{seed}")
+
+    def note(first, second):
+        return said(divvy, "-d", f"aftercorr:{train}", "--param", first, "--param", second, "--", "echo", "{lr}", "{seed}")
+
+    assert f"task 1 has seed=1, but waits for #{train}_1 with seed=2" in note("seed=1..3", "lr=a,b")
+    assert note("lr=a,b", "seed=1,2,3") == ""
 
 
 def test_doubtful_values_are_named_and_run_unchanged(divvy):
