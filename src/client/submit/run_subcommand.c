@@ -73,11 +73,10 @@ static int cancel_waiting(const struct session *s, struct client *c, uint64_t id
     return 128 + sig;
 }
 
-/* Most reasons name the shorter time limit themselves; that of long_jobs does not. */
 static void report_sooner(struct client *c, const struct job_view *v)
 {
     struct why_view why = { .id = 0 };
-    if ((v->reason && strstr(v->reason, "--time")) || client_why(c, v->id, &why, NULL) < 0)
+    if (client_why(c, v->id, &why, NULL) < 0)
         return;
     for (size_t i = 0; why.sooner && why.sooner[i]; i++)
         subcommand_note("it would start sooner with %s", why.sooner[i]);
