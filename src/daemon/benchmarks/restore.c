@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "core/plan/layout.h"
+#include "core/proto/gpu_loan.h"
 #include "daemon/events/gpu_log.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/maintenance/maintenance.h"
@@ -63,7 +64,7 @@ static void return_loan(struct daemon *d, const struct benchmark *b, struct gpu_
     int mode = m->row.mode == b->mode ? -1 : (int)b->mode;
     if (gpus_set_pool_and_mode(d, m->row.ordinal, pool, mode, &e) < 0)
         log_line(LOG_ERROR, "cannot restore gpu%u after its test: %s", m->row.ordinal, e.text);
-    if (strstr(why, "divvy verify --all"))
+    if (strstr(why, GPU_LOAN_MARK))
         gpus_end_quarantine(d, m);
     else
         gpus_quarantine(d, m->row.uuid, why);

@@ -8,6 +8,7 @@
 #include "cmd/divvy/verify/verify_return_to_service.h"
 #include "config/layout_file.h"
 #include "core/gpu/health_cause.h"
+#include "core/proto/gpu_loan.h"
 
 #define CLOSE_US (5 * CLOCK_SECOND) /* for the last test's MPS server to close the GPU */
 #define IDLE_US (60 * CLOCK_SECOND) /* for cancelled jobs and their MPS server to end */
@@ -85,7 +86,7 @@ int verify_loan_take(struct verify_loan *l, struct err *e)
 {
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
     /* divvyd recognizes the command, and adds "'divvy maintenance end --verify' does that". */
-    const char *why = "divvy verify --all tests it, and then ends its maintenance";
+    const char *why = GPU_LOAN_MARK " tests it, and then ends its maintenance";
     const struct inventory_gpu *c = look(l, &inv, e);
     if (!c)
         return e->code;
