@@ -72,6 +72,16 @@ static void gpus_that_cannot_be_divided_stay_whole(void **state)
     expect(5, 25, "--gpus 1");
 }
 
+static void a_quarantined_gpu_offers_no_share(void **state)
+{
+    (void)state;
+    add(gpu_model_a100_80(), MODE_WHOLE);
+    struct inventory_gpu *shared = add(gpu_model_rtx4090(), MODE_SHARED);
+    expect(5, 25, "--gpu-mem 7G");
+    shared->quarantined = true;
+    expect(5, 25, "--gpus 1");
+}
+
 static void a_mig_gpu_is_sized_by_its_mode(void **state)
 {
     (void)state;
@@ -182,6 +192,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(only_small_and_light_tasks_get_shares, reset),
         cmocka_unit_test_teardown(gpus_that_cannot_be_divided_stay_whole, reset),
+        cmocka_unit_test_teardown(a_quarantined_gpu_offers_no_share, reset),
         cmocka_unit_test_teardown(a_mig_gpu_is_sized_by_its_mode, reset),
         cmocka_unit_test_teardown(mixed_models_are_all_used_if_the_task_fits, reset),
         cmocka_unit_test_teardown(a_whole_gpu_is_what_unmanaged_processes_leave, reset),
