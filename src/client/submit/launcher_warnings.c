@@ -19,37 +19,65 @@ static bool passes_port(char *const *words, const char *script)
         if (strstr(*words, option))
             return true;
     const char *found = script ? strstr(script, option) : NULL;
-    const char *value = found ? found + strlen(option) : "";
+    if (!found)
+        return false;
+    const char *value = found + strlen(option);
     return !strchr("0123456789", value[strspn(value, " =\"'")]);
+}
+
+/* Returns NULL for anything else, such as a pipe, which reading would block on. */
+static char *read_regular_file(const char *path)
+{
+    char *text = NULL;
+    size_t len = 0;
+    struct stat st;
+    if (stat(path, &st) < 0 || !S_ISREG(st.st_mode))
+        return NULL;
+    if (file_read(AT_FDCWD, path, SCRIPT_MAX, &text, &len, NULL) < 0)
+        return NULL;
+    return text;
 }
 
 /* Returns the text of the script that the command runs directly or through a shell, or NULL. */
 static char *script_of(const struct job_spec *s)
 {
-    size_t at = gpu_launcher_is_shell(s->argv[0]) && s->argv[1] ? 1 : 0;
-    auto_free char *path =
-        s->argv[at][0] == '/' ? text_dup(s->argv[at]) : text_fmt("%s/%s", s->cwd, s->argv[at]);
-    char *text = NULL;
-    size_t len = 0;
-    struct stat st;
-    if (stat(path, &st) < 0 || !S_ISREG(st.st_mode) ||
-        file_read(AT_FDCWD, path, SCRIPT_MAX, &text, &len, NULL) < 0)
+    bool through_shell = gpu_launcher_is_shell(s->argv[0]) && s->argv[1];
+    const char *name = through_shell ? s->argv[1] : s->argv[0];
+    auto_free char *path = name[0] == '/' ? text_dup(name) : text_fmt("%s/%s", s->cwd, name);
+    auto_free char *text = read_regular_file(path);
+    if (!text)
         return NULL;
-    if (at || text_starts(text, "#!"))
-        return text;
-    free(text);
-    return NULL;
+    bool is_script = through_shell || text_starts(text, "#!");
+    return is_script ? take_ptr(text) : NULL;
+}
+
+static bool names_node_launcher(const char *text)
+{
+    return strstr(text, "srun") || strstr(text, "mpirun");
+}
+
+static bool spreads_over_nodes(const struct job_spec *s)
+{
+    for (char *const *word = s->argv; *word; word++)
+        if (names_node_launcher(*word))
+            return true;
+    auto_free char *script = s->script ? text_dup(s->script) : script_of(s);
+    return script && names_node_launcher(script);
 }
 
 static void warn_of_idle_nodes(const struct job_spec *s)
 {
-    auto_free char *script = s->script ? text_dup(s->script) : script_of(s);
-    bool spreads = script && (strstr(script, "srun") || strstr(script, "mpirun"));
-    for (char *const *word = s->argv; *word; word++)
-        spreads |= strstr(*word, "srun") || strstr(*word, "mpirun");
-    if (!spreads && (s->argv[1] || !text_same(s->argv[0], "/bin/sh"))) /* --when has no command */
+    bool has_command = s->argv[1] || !text_same(s->argv[0], "/bin/sh"); /* --when has none */
+    if (has_command && !spreads_over_nodes(s))
         subcommand_note("the job starts only on its first node; to start a program on each node, "
                         "put srun before it");
+}
+
+static bool requests_several_parts(const struct request *r)
+{
+    if (r->count <= 1)
+        return false;
+    return r->kind == REQUEST_SLICES || r->kind == REQUEST_BY_SIZE;
 }
 
 void launcher_warnings_print(const struct job_spec *s)
@@ -67,7 +95,7 @@ void launcher_warnings_print(const struct job_spec *s)
     if (text_same(launcher, "deepspeed") && !passes_port(s->argv, s->script ? s->script : text))
         subcommand_note("deepspeed ignores MASTER_PORT, and fails if another job has the same "
                         "port; in a script or sh -c '...', add --master_port $MASTER_PORT");
-    if (launcher && (r->kind == REQUEST_SLICES || r->kind == REQUEST_BY_SIZE) && r->count > 1)
+    if (launcher && requests_several_parts(r))
         subcommand_note("%s cannot train on %u slices together: NCCL cannot connect MIG slices; "
                         "request one larger slice, or whole GPUs (--gpus 2)",
                         launcher, r->count);

@@ -5,22 +5,33 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 
 #define MODEL "{model}"
+#define FIRST_ERROR_STATUS 400
+#define CHUNK_START_BYTES 6 /* the size of a short chunk, its line end and its first byte */
 
 /* A hung engine's server still answers GET, so that counts only where nothing is ever posted. */
 static bool needs_engine(const struct exchange *c, const struct balancer_replica *r)
 {
-    return c->trial || (c->request.kind == REQUEST_ORDINARY && !c->request.upgrade &&
-                        !c->request.auxiliary && (c->request.has_body || !r->posted));
+    if (c->trial)
+        return true;
+    if (c->request.kind != REQUEST_ORDINARY)
+        return false;
+    if (c->request.upgrade || c->request.auxiliary)
+        return false;
+    return c->request.has_body || !r->posted;
 }
 
 /* A GET whose response has begun may be a subscription without news. */
 static bool awaits_engine(const struct exchange *c, const struct balancer_replica *r)
 {
-    return needs_engine(c, r) && c->request_complete && c->forwarded &&
-           !peer_has_output(&c->client) &&
-           (c->request.has_body || c->response.state == RESPONSE_HEAD);
+    bool delivered = c->request_complete && c->forwarded;
+    if (!delivered || !needs_engine(c, r))
+        return false;
+    if (peer_has_output(&c->client)) /* the client is the slow one */
+        return false;
+    return c->request.has_body || c->response.state == RESPONSE_HEAD;
 }
 
 /* The body passes in pieces, so it is not parsed. A wrong name only gets the probe refused. */
@@ -34,23 +45,63 @@ void exchange_note_request(struct exchange *c)
     c->forwarded = true;
 }
 
+static bool reached_engine(const struct exchange *c, const struct balancer_replica *r)
+{
+    return c->response.status < FIRST_ERROR_STATUS && needs_engine(c, r);
+}
+
+static bool is_stream_comment(const char *data, size_t len)
+{
+    return data[0] == ':' || memmem(data, MIN_OF(len, (size_t)CHUNK_START_BYTES), "\n:", 2);
+}
+
+/* A stream's head, its opening event and its keep-alive comments need no engine. */
+static bool shows_progress(const struct exchange *c, const char *data, size_t len)
+{
+    if (!len) /* the response is complete */
+        return true;
+    if (c->x->now_us - c->relayed_since_us < SILENCE_MIN_US)
+        return false;
+    return !is_stream_comment(data, len);
+}
+
 void exchange_note_response(struct exchange *c, const char *data, size_t len)
 {
     struct balancer_replica *r = balancer_find(&c->x->balancer, c->serial);
-    /* A stream's head, its opening event and its keep-alive comments need no engine. */
-    bool streams = len && c->x->now_us - c->relayed_since_us >= SILENCE_MIN_US && data[0] != ':' &&
-                   !memmem(data, len < 6 ? len : 6, "\n:", 2);
-    if ((streams || !len) && c->response.status < 400 && needs_engine(c, r))
+    if (shows_progress(c, data, len) && reached_engine(c, r))
         r->silence = (struct silence){ .answered_us = c->x->now_us };
 }
 
 /* A trial must not delay a replica that drains, or the endpoint's exit. */
 static bool stays(const struct exchanges *x, const struct balancer_replica *r)
 {
-    bool listed = r->link;
+    if (x->stopping)
+        return false;
+    if (r->link)
+        return true;
     for (size_t i = 0; i < ENDPOINT_REPLICAS_MAX; i++)
-        listed = listed || x->control.replicas[i].serial == r->serial;
-    return listed && !x->stopping;
+        if (x->control.replicas[i].serial == r->serial)
+            return true;
+    return false;
+}
+
+static bool client_left_stream(const struct exchange *c, const struct balancer_replica *r)
+{
+    return c->client.eof && c->response.state != RESPONSE_HEAD && awaits_engine(c, r);
+}
+
+static bool trial_is_over(const struct exchange *c, const struct balancer_replica *r)
+{
+    return r->silence.answered_us >= c->relayed_since_us || !stays(c->x, r);
+}
+
+static int64_t *oldest_of_kind(struct silence_waits *w, const struct exchange *c)
+{
+    if (c->trial == TRIAL_PROBE)
+        return &w->probe_us;
+    if (c->trial || c->deserted)
+        return &w->kept_us;
+    return &w->client_us;
 }
 
 /* Also ends the trials that are over. */
@@ -60,14 +111,12 @@ static struct silence_waits gather_waits(struct exchanges *x, struct balancer_re
     for (struct exchange *c = TAILQ_FIRST(&x->all); c; c = TAILQ_NEXT(c, in_all)) {
         if (c->stage != RELAYING || c->serial != r->serial)
             continue;
-        if (!c->deserted && c->client.eof && c->response.state != RESPONSE_HEAD &&
-            awaits_engine(c, r)) {
+        if (!c->deserted && client_left_stream(c, r)) {
             c->deserted = true; /* it stays open in any case, until a write to the client fails */
             (void)silence_abandon(&r->silence, &w, c->asked_us, x->now_us);
         }
-        bool left = c->trial || c->deserted;
-        int64_t *oldest = c->trial == TRIAL_PROBE ? &w.probe_us : left ? &w.kept_us : &w.client_us;
-        if (c->trial && (r->silence.answered_us >= c->relayed_since_us || !stays(x, r)))
+        int64_t *oldest = oldest_of_kind(&w, c);
+        if (c->trial && trial_is_over(c, r))
             exchange_close(c);
         else if (!c->trial && !awaits_engine(c, r))
             c->asked_us = x->now_us;
@@ -85,14 +134,20 @@ static struct exchange *new_trial(struct exchanges *x, enum trial trial)
     return c;
 }
 
+static const struct exchange *oldest_request(const struct exchanges *x,
+                                             const struct balancer_replica *r)
+{
+    for (const struct exchange *c = TAILQ_FIRST(&x->all); c; c = TAILQ_NEXT(c, in_all))
+        if (c->serial == r->serial && c->probe_fields && reached_engine(c, r))
+            return c;
+    return NULL;
+}
+
 /* With the key and the model of the oldest request that waits, or has just been abandoned. */
 static void write_probe(const struct exchanges *x, const struct balancer_replica *r,
                         struct text *out)
 {
-    const struct exchange *c = TAILQ_FIRST(&x->all);
-    while (c && !(c->serial == r->serial && c->probe_fields && c->response.status < 400 &&
-                  needs_engine(c, r)))
-        c = TAILQ_NEXT(c, in_all);
+    const struct exchange *c = oldest_request(x, r);
     const char *path = x->control.probe, *json = strchr(path, ' ') + 1;
     const char *at = c && c->probe_model ? strstr(json, MODEL) : NULL;
     auto_free char *body =
@@ -108,8 +163,10 @@ static void write_probe(const struct exchanges *x, const struct balancer_replica
 void exchanges_judge(struct exchanges *x, struct balancer_replica *r)
 {
     struct silence_waits w = gather_waits(x, r);
-    if (!silence_judge(&r->silence, &w, x->now_us) || !strchr(x->control.probe, ' ') ||
-        !stays(x, r))
+    if (!silence_judge(&r->silence, &w, x->now_us))
+        return;
+    bool has_probe = strchr(x->control.probe, ' ');
+    if (!has_probe || !stays(x, r))
         return;
     struct exchange *c = new_trial(x, TRIAL_PROBE);
     write_probe(x, r, &c->replica.out);

@@ -11,6 +11,7 @@
 #define GIB (UINT64_C(1) << 30)
 /* Each rise is written to every task of the array, so the peak rises in steps. */
 #define PEAK_STEP_MIB 64
+#define NEARLY_WHOLE_QUARTERS 3
 
 /* ---- the estimate ---- */
 
@@ -45,20 +46,28 @@ struct room {
     bool partial; /* it is a share or a slice, in whole GiB */
 };
 
-static bool has_fixed_slices(const struct inventory_gpu *c)
+static uint64_t round_down_to_gib(uint64_t bytes)
 {
-    return c->gpu.mig_now && (c->has_layout || c->gpu.slices_fixed);
+    return bytes / GIB * GIB;
 }
 
-static bool offers_shares(const struct inventory_gpu *c, const struct request *r)
+static bool has_fixed_slices(const struct inventory_gpu *gpu)
 {
-    return c->mode == MODE_SHARED && !r->dedicated && !sharing_is_exclusive(&c->gpu);
+    return gpu->gpu.mig_now && (gpu->has_layout || gpu->gpu.slices_fixed);
 }
 
-static bool offers_slices(const struct inventory_gpu *c)
+static bool offers_shares(const struct inventory_gpu *gpu, const struct request *r)
 {
-    return gpu_mode_allows_slices(c->mode) && c->gpu.mig_capable && !c->has_layout &&
-           !c->gpu.slices_fixed && (c->gpu.mig_now || !inventory_mig_mode_is_fixed(c));
+    return gpu->mode == MODE_SHARED && !r->dedicated && !sharing_is_exclusive(&gpu->gpu);
+}
+
+static bool offers_slices(const struct inventory_gpu *gpu)
+{
+    if (!gpu_mode_allows_slices(gpu->mode) || !gpu->gpu.mig_capable)
+        return false;
+    if (gpu->has_layout || gpu->gpu.slices_fixed)
+        return false;
+    return gpu->gpu.mig_now || !inventory_mig_mode_is_fixed(gpu);
 }
 
 static uint64_t largest_slice_bytes(const struct gpu *gpu)
@@ -72,23 +81,28 @@ static uint64_t largest_slice_bytes(const struct gpu *gpu)
     return bytes;
 }
 
-static struct room room_on(const struct inventory_gpu *c, const struct request *r)
+static bool takes_jobs(const struct inventory_gpu *gpu)
 {
-    uint64_t taken = 0, capacity = sharing_capacity_bytes(&c->gpu);
-    if (c->pool != POOL_QUEUE || c->quarantined || c->gpu.health != GPU_OK ||
-        c->holder.kind == HOLDER_UNMANAGED || !gpu_matches(&c->gpu, r->gpu))
+    bool healthy = !gpu->quarantined && gpu->gpu.health == GPU_OK;
+    return healthy && gpu->pool == POOL_QUEUE && gpu->holder.kind != HOLDER_UNMANAGED;
+}
+
+static struct room room_on(const struct inventory_gpu *gpu, const struct request *r)
+{
+    uint64_t taken = 0, capacity = sharing_capacity_bytes(&gpu->gpu);
+    if (!takes_jobs(gpu) || !gpu_matches(&gpu->gpu, r->gpu))
         return (struct room){ .bytes = 0 };
-    if (has_fixed_slices(c))
-        return (struct room){ largest_slice_bytes(&c->gpu) / GIB * GIB, true };
-    for (size_t i = 0; i < c->share_count; i++)
-        if (c->shares[i].holder.kind == HOLDER_UNMANAGED)
-            taken += c->shares[i].mem_bytes + c->shares[i].excess_bytes;
+    if (has_fixed_slices(gpu))
+        return (struct room){ round_down_to_gib(largest_slice_bytes(&gpu->gpu)), true };
+    for (size_t i = 0; i < gpu->share_count; i++)
+        if (gpu->shares[i].holder.kind == HOLDER_UNMANAGED)
+            taken += gpu->shares[i].mem_bytes + gpu->shares[i].excess_bytes;
     if (!taken)
         return (struct room){ capacity, false };
-    taken += c->outside_bytes;
-    if (taken >= capacity || !offers_shares(c, r))
+    taken += gpu->outside_bytes;
+    if (taken >= capacity || !offers_shares(gpu, r))
         return (struct room){ .bytes = 0 };
-    return (struct room){ (capacity - taken) / GIB * GIB, true };
+    return (struct room){ round_down_to_gib(capacity - taken), true };
 }
 
 static uint64_t largest_room_bytes(const struct inventory *inv, const struct request *r)
@@ -104,6 +118,14 @@ bool auto_size_has_larger(const struct inventory *inv, const struct request *r, 
     return largest_room_bytes(inv, r) >= had_bytes + GIB;
 }
 
+static bool find_part_on(const struct inventory_gpu *gpu, const struct request *r,
+                         const struct measured_use *use, struct right_size *ret)
+{
+    if (offers_shares(gpu, r))
+        return right_size_find_share(&gpu->gpu, use, ret);
+    return offers_slices(gpu) && right_size_find(&gpu->gpu, use, false, ret);
+}
+
 /* Returns the GPU for which the part was chosen, or NULL. */
 static const struct gpu *find_part(const struct inventory *inv, const struct request *r,
                                    struct gpu_estimate estimate, struct right_size *ret)
@@ -115,38 +137,49 @@ static const struct gpu *find_part(const struct inventory *inv, const struct req
     if (!estimate.load_percent || estimate.load_percent > AUTO_SIZE_LOAD_MAX_PERCENT)
         return NULL;
     for (size_t i = 0; i < inv->gpu_count; i++) {
-        const struct inventory_gpu *c = &inv->gpus[i];
+        const struct inventory_gpu *gpu = &inv->gpus[i];
         struct right_size size;
-        if (best && best->gpu_model.mem_bytes <= c->gpu.gpu_model.mem_bytes)
+        if (best && best->gpu_model.mem_bytes <= gpu->gpu.gpu_model.mem_bytes)
             continue;
-        bool found = offers_shares(c, r)
-                         ? right_size_find_share(&c->gpu, &use, &size)
-                         : offers_slices(c) && right_size_find(&c->gpu, &use, false, &size);
-        if (found && size.request.mem_bytes <= room_on(c, r).bytes) {
-            best = &c->gpu;
+        if (find_part_on(gpu, r, &use, &size) && size.request.mem_bytes <= room_on(gpu, r).bytes) {
+            best = &gpu->gpu;
             *ret = size;
         }
     }
     return best;
 }
 
-/* A room with three quarters of the largest counts as whole, so that its GPU does not stay idle. */
+/* A room with this much of a GPU counts as whole, so that the GPU does not stay idle. */
+static uint64_t nearly_all_of(uint64_t bytes)
+{
+    return bytes / 4 * NEARLY_WHOLE_QUARTERS;
+}
+
+/* True if other programs leave too little of the GPU for a job that wants all of it. */
+static bool is_crowded(const struct inventory_gpu *gpu, struct room room, bool rerun)
+{
+    if (gpu->outside_busy)
+        return true;
+    if (has_fixed_slices(gpu))
+        return false;
+    return rerun || room.bytes < nearly_all_of(sharing_capacity_bytes(&gpu->gpu));
+}
+
 static void request_whole(const struct inventory *inv, uint64_t peak_bytes, bool rerun,
                           struct request *r)
 {
     uint64_t largest = largest_room_bytes(inv, r), partial = UINT64_MAX;
-    uint64_t wanted = MIN_OF(rerun ? (peak_bytes / GIB + 1) * GIB : peak_bytes, largest);
+    uint64_t wanted = MIN_OF(rerun ? round_down_to_gib(peak_bytes) + GIB : peak_bytes, largest);
     bool some_too_small = false, some_sliced = false;
     for (size_t i = 0; i < inv->gpu_count; i++) {
-        const struct inventory_gpu *c = &inv->gpus[i];
-        struct room room = room_on(c, r);
-        uint64_t capacity = sharing_capacity_bytes(&c->gpu);
-        bool too_little = rerun || room.bytes < capacity / 4 * 3;
-        bool crowded = c->outside_busy || (too_little && !has_fixed_slices(c));
-        if (room.partial && !crowded && room.bytes >= MAX_OF(wanted, largest / 4 * 3))
+        const struct inventory_gpu *gpu = &inv->gpus[i];
+        struct room room = room_on(gpu, r);
+        uint64_t capacity = sharing_capacity_bytes(&gpu->gpu);
+        bool large_enough = room.bytes >= MAX_OF(wanted, nearly_all_of(largest));
+        if (room.partial && large_enough && !is_crowded(gpu, room, rerun))
             partial = MIN_OF(partial, room.bytes);
-        some_too_small |= capacity < wanted / GIB * GIB;
-        some_sliced |= c->pool == POOL_QUEUE && c->mode == MODE_SLICES;
+        some_too_small |= capacity < round_down_to_gib(wanted);
+        some_sliced |= gpu->pool == POOL_QUEUE && gpu->mode == MODE_SLICES;
     }
     if (partial != UINT64_MAX) {
         r->mem_bytes = partial;
@@ -154,7 +187,7 @@ static void request_whole(const struct inventory *inv, uint64_t peak_bytes, bool
     }
     r->kind = REQUEST_GPUS;
     r->or_7g = some_sliced;
-    r->mem_min_bytes = some_too_small ? wanted / GIB * GIB : 0;
+    r->mem_min_bytes = some_too_small ? round_down_to_gib(wanted) : 0;
 }
 
 struct request auto_size_request(const struct inventory *inv, const struct request *old,
@@ -195,9 +228,10 @@ uint64_t auto_size_inventory_key(const struct inventory *inv)
     static const struct request any;
     uint64_t key = 0;
     for (size_t i = 0; i < inv->gpu_count; i++) {
-        const struct inventory_gpu *c = &inv->gpus[i];
-        key ^= room_on(c, &any).bytes << 5 | (uint64_t)c->outside_busy << 4 |
-               (uint64_t)c->mode << 2 | (uint64_t)offers_shares(c, &any) << 1 | offers_slices(c);
+        const struct inventory_gpu *gpu = &inv->gpus[i];
+        key ^= room_on(gpu, &any).bytes << 5 | (uint64_t)gpu->outside_busy << 4 |
+               (uint64_t)gpu->mode << 2 | (uint64_t)offers_shares(gpu, &any) << 1 |
+               offers_slices(gpu);
         key *= UINT64_C(0x9e3779b97f4a7c15);
     }
     return key ? key : 1;

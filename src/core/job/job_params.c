@@ -6,10 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "core/job/job_array.h"
 
 #define PARAMS_MAX 32
+#define ESCAPED_COMMA "\\,"
 #define DIGITS "0123456789"
 #define DIGITS_MAX 18 /* so that the difference of two numbers cannot overflow */
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_" DIGITS
@@ -19,29 +21,54 @@ struct range {
     int width; /* of numbers with leading zeros; 0: none */
 };
 
+/* Reads one number of a range, and the ".." that leads to the next. */
 static bool read_integer(const char **p, int *width, long long *ret)
 {
     const char *digits = *p + (**p == '-');
     size_t len = strspn(digits, DIGITS);
-    if (width && len > 1 && digits[0] == '0')
+    if (!len || len > DIGITS_MAX)
+        return false;
+    bool padded = len > 1 && digits[0] == '0';
+    if (padded && width)
         *width = (int)(digits + len - *p);
     *ret = strtoll(*p, NULL, 10);
     *p = digits + len;
-    if (text_starts(*p, "..") && (*p)[2])
-        *p += 2;
-    return len && len <= DIGITS_MAX && **p != '.' && (!**p || *p != digits + len);
+    if (!**p)
+        return true;
+    if (!text_starts(*p, ".."))
+        return false;
+    *p += strlen("..");
+    return **p && **p != '.';
+}
+
+static bool resembles_range(const char *item)
+{
+    bool numeric = !item[strspn(item, DIGITS ".-:e")];
+    return numeric && strstr(item, "..") && strpbrk(item, DIGITS);
+}
+
+/* Reads what follows the bounds: a step, or nothing. */
+static bool read_step(const char *rest, struct range *r)
+{
+    if (!*rest)
+        return true;
+    if (!read_integer(&rest, NULL, &r->step))
+        return false;
+    return !*rest && r->step > 0;
 }
 
 /* Returns the number of values; 0 for other text, such as "../data"; -1 for "0.1..0.5". */
 static long long read_range(const char *item, struct range *r)
 {
     long long last = 0;
-    if (!strstr(item, "..") || !strpbrk(item, DIGITS) || item[strspn(item, DIGITS ".-:e")])
+    if (!resembles_range(item))
         return 0;
-    if (!read_integer(&item, &r->width, &r->first) || !read_integer(&item, &r->width, &last) ||
-        (*item && !read_integer(&item, NULL, &r->step)) || *item || r->step < 1)
+    if (!read_integer(&item, &r->width, &r->first) || !read_integer(&item, &r->width, &last))
         return -1;
-    r->step = last < r->first ? -r->step : r->step;
+    if (!read_step(item, r))
+        return -1;
+    if (last < r->first)
+        r->step = -r->step;
     return (last - r->first) / r->step + 1;
 }
 
@@ -50,8 +77,16 @@ static const char *value_end(const char *list)
 {
     const char *p = list;
     int depth = 0;
-    for (; *p && (*p != ',' || depth); p += 1 + text_starts(p, "\\,"))
-        depth += strchr("([{", *p) ? 1 : depth && strchr(")]}", *p) ? -1 : 0;
+    for (; *p; p++) {
+        if (text_starts(p, ESCAPED_COMMA))
+            p++;
+        else if (strchr("([{", *p))
+            depth++;
+        else if (depth && strchr(")]}", *p))
+            depth--;
+        else if (!depth && *p == ',')
+            break;
+    }
     return depth && strchr(list, ',') ? NULL : p;
 }
 
@@ -67,7 +102,8 @@ static int read_list(const char *list, int at, struct text *value, struct err *e
         if (!end)
             return err_set(e, -EINVAL, "a bracket in '%.64s' is not closed", list);
         for (text_clear(&item); list < end; list++) {
-            list += list[0] == '\\' && list[1] == ',';
+            if (text_starts(list, ESCAPED_COMMA))
+                list++;
             text_addn(&item, list, 1);
         }
         long long n = read_range(item.buf, &r);
@@ -82,7 +118,8 @@ static int read_list(const char *list, int at, struct text *value, struct err *e
             text_add(value, item.buf);
         else if (at >= count && at - count < n)
             text_addf(value, "%0*lld", r.width, r.first + (at - count) * r.step);
-        count += n > JOB_ARRAY_TASKS_MAX ? (int)JOB_ARRAY_TASKS_MAX + 1 : n ? (int)n : 1;
+        long long values = n ? n : 1;
+        count += (int)MIN_OF(values, (long long)JOB_ARRAY_TASKS_MAX + 1);
     } while (*list++);
     return count;
 }
@@ -94,8 +131,8 @@ static int read_lists(const char *lists, json_t *all, struct err *e)
     int product = 1;
     for (char *rest = copy, *name; (name = strsep(&rest, "\n"));) {
         char *list = name + strspn(name, NAME_CHARS);
-        if (list == name || isdigit((unsigned char)*name) || *list != '=' ||
-            !text_is_printable(list))
+        bool has_name = list > name && !isdigit((unsigned char)*name);
+        if (!has_name || *list != '=' || !text_is_printable(list))
             return err_set(e, -EINVAL,
                            "--param: '%.64s' is not NAME=LIST, as in lr=0.1,0.01 or seed=1..10; a "
                            "name has letters, digits and underscores, and values are printable",
@@ -129,19 +166,26 @@ int job_params_count(const char *lists, struct err *e)
 
 bool job_params_resembles_list(const char *value)
 {
-    const char *rest = value + strspn(value, "0123456789.");
-    return (rest > value && *rest && strchr(":- ", *rest)) || strpbrk(value, "{[(*") ||
-           strstr(value, "，");
+    if (strpbrk(value, "{[(*") || strstr(value, "，"))
+        return true;
+    size_t number_len = strspn(value, DIGITS ".");
+    return number_len && strspn(value + number_len, ":- ");
 }
 
 json_t *job_params_values(const char *lists, uint32_t index)
 {
-    auto_json json_t *all = lists ? json_object() : NULL;
-    int stride = lists ? read_lists(lists, all, NULL) : -1;
+    if (!lists)
+        return NULL;
+    auto_json json_t *all = json_object();
+    int stride = read_lists(lists, all, NULL);
+    if (stride <= 0)
+        return NULL;
+    if (index == JOB_PARAMS_LISTS)
+        return take_ptr(all);
+    if (index >= (uint32_t)stride)
+        return NULL;
     const char *name;
     json_t *list;
-    if (stride < 0 || index >= (uint32_t)stride)
-        return stride > 0 && index == JOB_PARAMS_LISTS ? take_ptr(all) : NULL;
     json_t *values = json_object();
     json_object_foreach(all, name, list)
     {
@@ -157,11 +201,25 @@ json_t *job_params_values(const char *lists, uint32_t index)
 /* The value of the placeholder at `p`, which is within `word`; NULL if there is none. */
 static const char *value_at(const char *word, const char *p, const json_t *values)
 {
-    if (*p != '{' || (p > word && p[-1] == '$'))
+    bool shell_variable = p > word && p[-1] == '$';
+    if (*p != '{' || shell_variable)
         return NULL;
     size_t len = strspn(p + 1, NAME_CHARS);
     auto_free char *name = text_fmt("%.*s", (int)len, p + 1);
     return p[len + 1] == '}' ? json_get_text(values, name) : NULL;
+}
+
+/* A value neither names a directory nor starts a pattern such as %j. */
+static void add_to_file_name(struct text *t, const char *value)
+{
+    for (; *value; value++) {
+        if (*value == '/')
+            text_add(t, "_");
+        else if (*value == '%')
+            text_add(t, "%%");
+        else
+            text_addn(t, value, 1);
+    }
 }
 
 /* `cwd` is set for a file name. */
@@ -173,14 +231,15 @@ static char *expand(const char *word, const json_t *values, const char *cwd)
     text_addn(&t, word, cwd && text_starts(word, cwd) ? strlen(cwd) : 0);
     for (const char *p = word + t.len; *p; p++) {
         const char *value = value_at(word, p, values);
-        for (const char *v = value; v && *v; v++) {
-            text_addn(&t, cwd && *v == '/' ? "_" : v, 1);
-            text_add(&t, cwd && *v == '%' ? "%" : "");
-        }
-        if (value)
-            p += strcspn(p, "}");
-        else
+        if (!value) {
             text_addn(&t, p, 1);
+            continue;
+        }
+        if (cwd)
+            add_to_file_name(&t, value);
+        else
+            text_add(&t, value);
+        p += strcspn(p, "}");
     }
     return text_take(&t);
 }
@@ -218,38 +277,56 @@ void job_params_add_env(char ***env, json_t *values)
         strv_add_take(env, text_fmt(JOB_PARAMS_PREFIX "%s=%s", name, json_string_value(value)));
 }
 
+static size_t longest_value_bytes(const char *list)
+{
+    size_t longest = 1;
+    while (*list) {
+        size_t len = 0;
+        for (const char *end = value_end(list); list < end; list++)
+            len += *list == '%' ? 2 : 1;
+        longest = MAX_OF(longest, len);
+        if (*list == ',')
+            list++;
+    }
+    return longest;
+}
+
 /* An upper bound for the size of `word` in any task. It stops counting beyond JOB_COMMAND_MAX. */
 static size_t expanded_bytes(const char *word, const json_t *lists)
 {
     size_t bytes = 1;
-    for (const char *p = word; p && *p && bytes <= JOB_COMMAND_MAX; p++) {
-        size_t longest = 1;
-        for (const char *v = value_at(word, p, lists); v && *v; v += *v == ',') {
-            size_t len = 0;
-            for (const char *end = value_end(v); v < end; v++)
-                len += *v == '%' ? 2 : 1;
-            longest = len > longest ? len : longest;
-        }
-        bytes += longest;
+    if (!word)
+        return bytes;
+    for (const char *p = word; *p && bytes <= JOB_COMMAND_MAX; p++) {
+        const char *list = value_at(word, p, lists);
+        bytes += list ? longest_value_bytes(list) : 1;
     }
     return bytes;
 }
 
-int job_params_check(const struct job_spec *s, struct err *e)
+static bool array_is_within(const char *array, uint32_t count)
 {
     AUTO(job_array) struct job_array tasks = { .indices = NULL };
-    auto_json json_t *lists = s->params ? json_object() : NULL;
-    int count = s->params ? read_lists(s->params, lists, e) : 0;
+    if (!array || job_array_parse(array, &tasks, NULL) < 0)
+        return false;
+    return tasks.indices[tasks.count - 1] < count;
+}
+
+int job_params_check(const struct job_spec *s, struct err *e)
+{
+    if (!s->params)
+        return 0;
+    auto_json json_t *lists = json_object();
+    int count = read_lists(s->params, lists, e);
     size_t bytes = 0;
     if (count <= 0)
         return count;
-    if (!s->array || job_array_parse(s->array, &tasks, NULL) < 0 ||
-        tasks.indices[tasks.count - 1] >= (uint32_t)count)
+    if (!array_is_within(s->array, (uint32_t)count))
         return err_set(e, -EINVAL, "--array: the tasks of this sweep are 0-%d", count - 1);
     for (size_t i = 0; s->argv[i]; i++)
         bytes += expanded_bytes(s->argv[i], lists);
-    if (bytes > JOB_COMMAND_MAX || expanded_bytes(s->output, lists) > PATH_MAX ||
-        expanded_bytes(s->error, lists) > PATH_MAX)
+    size_t path_bytes = MAX_OF(expanded_bytes(s->output, lists), expanded_bytes(s->error, lists));
+    if (bytes > JOB_COMMAND_MAX || path_bytes > PATH_MAX)
         return err_set(e, -E2BIG, "--param: the values make the command or a file name too long");
     return 0;
 }

@@ -28,42 +28,78 @@ static bool contains_any(const char *line, const char *const *phrases)
     return *phrases;
 }
 
+static bool ends_class_name(char c)
+{
+    return c == ':' || !c;
+}
+
 /* "ValueError: …" or a bare "AssertionError", but not the source line "raise ValueError(…)". */
 static bool names_exception(const char *line, const char *suffix)
 {
     for (const char *at = line; (at = strstr(at, suffix)); at++) {
         char after = at[strlen(suffix)];
-        if (at > line && isalpha((unsigned char)at[-1]) && (after == ':' || !after))
+        bool ends_word = at > line && isalpha((unsigned char)at[-1]);
+        if (ends_word && ends_class_name(after))
             return true;
     }
     return false;
 }
 
 /* Not a metric such as "test error: 0.25". */
-static bool mentions_error(const char *line)
+static bool has_error_label(const char *line)
 {
     const char *at = strcasestr(line, "error:");
-    const char *rest = at ? at + strlen("error:") : "";
+    if (!at)
+        return false;
+    const char *rest = at + strlen("error:");
     rest += strspn(rest, " 0123456789");
-    return (at && !(rest[0] == '.' && isdigit((unsigned char)rest[1]))) ||
-           contains_any(line, errors) ||
-           (strstr(line, "failed to load '") && strstr(line, "' version ")) || /* Triton */
+    bool is_decimal = rest[0] == '.' && isdigit((unsigned char)rest[1]);
+    return !is_decimal;
+}
 
-           (contains_any(line, llama_errors) && !strstr(line, "failed to load"));
+static bool is_triton_error(const char *line)
+{
+    return strstr(line, "failed to load '") && strstr(line, "' version ");
+}
+
+static bool is_llama_error(const char *line)
+{
+    return contains_any(line, llama_errors) && !strstr(line, "failed to load");
+}
+
+static bool mentions_error(const char *line)
+{
+    if (has_error_label(line) || contains_any(line, errors))
+        return true;
+    return is_triton_error(line) || is_llama_error(line);
+}
+
+static bool states_cause(const char *line, log_known_fn *known)
+{
+    if (names_exception(line, "Error") || names_exception(line, "Exception"))
+        return true;
+    if (strstr(line, "Exception:"))
+        return true;
+    if (strstr(line, "Value error, ")) /* pydantic's message follows its exception */
+        return true;
+    if (oom_message_is_certain(line))
+        return true;
+    return known && known(line);
+}
+
+static bool is_secondary(const char *line)
+{
+    return contains_any(line, secondary) || text_same(line, "EOFError");
 }
 
 static enum line_rank rank_of(const char *line, bool ends_traceback, log_known_fn *known)
 {
-    bool cause = ends_traceback || names_exception(line, "Error") || strstr(line, "Exception:") ||
-                 names_exception(line, "Exception") || oom_message_is_certain(line) ||
-                 strstr(line, "Value error, "); /* pydantic's message follows its exception */
     if (text_starts(line, "divvy: this job"))
         return LINE_BLANK; /* a notice about a stop, which the program did not write */
     if (strstr(line, "ChildFailedError") || strstr(line, "failed to load all models"))
         return LINE_LAUNCHER; /* it gives no reason */
-    if (cause || (known && known(line)))
-        return contains_any(line, secondary) || text_same(line, "EOFError") ? LINE_SECONDARY
-                                                                            : LINE_CAUSE;
+    if (ends_traceback || states_cause(line, known))
+        return is_secondary(line) ? LINE_SECONDARY : LINE_CAUSE;
     if (mentions_error(line))
         return LINE_ERROR;
     return line[0] && !text_starts(line, "wandb:") ? LINE_PLAIN : LINE_BLANK;
@@ -77,7 +113,7 @@ static bool begins_with_class(const char *line)
         upper |= isupper((unsigned char)*line) != 0;
         lower |= islower((unsigned char)*line) != 0;
     }
-    return upper && lower && (!*line || *line == ':');
+    return upper && lower && ends_class_name(*line);
 }
 
 static bool ends_line(const char *log, size_t at, size_t len)
@@ -128,6 +164,16 @@ static size_t read_line(const char *log, size_t at, size_t len, struct text *ret
     return at + 1;
 }
 
+/* True if the exception after `line` is only a consequence. `best` may be NULL. */
+static bool announces_secondary(const char *line, const char *best)
+{
+    if (contains_any(line, before_secondary))
+        return true;
+    if (!strstr(line, "During handling of"))
+        return false;
+    return best && oom_message_is_certain(best);
+}
+
 char *log_find_error(const char *log, size_t len, log_known_fn *known)
 {
     char *best = NULL;
@@ -138,16 +184,20 @@ char *log_find_error(const char *log, size_t len, log_known_fn *known)
         AUTO(text) struct text line = TEXT_INIT;
         bool indented = log[at] == ' ';
         at = read_line(log, at, len, &line);
-        enum line_rank rank =
-            rank_of(line.buf, in_traceback && !indented && begins_with_class(line.buf), known);
-        in_traceback =
-            text_starts(line.buf, "Traceback (") || (in_traceback && (indented || !line.len));
+        bool ends_traceback = false;
+        if (text_starts(line.buf, "Traceback (")) {
+            in_traceback = true;
+        } else if (!indented && line.len) {
+            ends_traceback = in_traceback && begins_with_class(line.buf);
+            in_traceback = false;
+        }
+        enum line_rank rank = rank_of(line.buf, ends_traceback, known);
         if (chained && rank >= LINE_SECONDARY) {
             rank = oom_message_is_certain(line.buf) ? rank : LINE_SECONDARY;
             chained = false;
         }
-        chained = chained || contains_any(line.buf, before_secondary) ||
-                  (best && strstr(line.buf, "During handling of") && oom_message_is_certain(best));
+        if (announces_secondary(line.buf, best))
+            chained = true;
         if (rank < best_rank)
             continue;
         free(best);

@@ -6,39 +6,62 @@
 #include "core/sched/reservations/search.h"
 #include "core/sched/sizing/larger_allocation.h"
 
+static bool can_be_sliced(const struct inventory_gpu *gpu)
+{
+    if (!gpu_mode_allows_slices(gpu->mode))
+        return false;
+    return gpu->gpu.mig_now || !inventory_mig_mode_is_fixed(gpu);
+}
+
 static bool same_smallest_fit(const struct inventory_gpu *gpu, const struct request *a,
                               const struct request *b)
 {
     struct request_fit x[GPU_MODEL_PROFILES_MAX + 1], y[GPU_MODEL_PROFILES_MAX + 1];
-    if (sharing_can_serve(gpu, a) || sharing_can_serve(gpu, b))
-        return sharing_can_serve(gpu, a) && sharing_can_serve(gpu, b) &&
-               a->mem_bytes == b->mem_bytes;
+    bool gets_share = sharing_can_serve(gpu, a);
+    if (gets_share != sharing_can_serve(gpu, b))
+        return false;
+    if (gets_share)
+        return a->mem_bytes == b->mem_bytes;
     if (!request_fits_gpu(a, &gpu->gpu, x) || !request_fits_gpu(b, &gpu->gpu, y))
         return false;
-    if (!gpu_mode_allows_slices(gpu->mode) ||
-        (!gpu->gpu.mig_now && inventory_mig_mode_is_fixed(gpu)))
+    if (!can_be_sliced(gpu))
         return a->kind != REQUEST_SLICES && b->kind != REQUEST_SLICES;
     return x[0].dominant_ppm == y[0].dominant_ppm;
 }
 
 /* A job with fewer CPUs or less RAM than the holder requests could starve it. */
+static bool needs_as_much_of_node(const struct fit_query *q, const struct fit_query *own)
+{
+    return q->requested.cpu_milli >= own->requested.cpu_milli &&
+           q->requested.mem_bytes >= own->requested.mem_bytes;
+}
+
+static bool fits_reserved_gpus_alike(const struct sched *s, const struct inventory *inv,
+                                     const struct entry *holder, const struct request *r)
+{
+    size_t at = reservation_find(s, holder);
+    const struct placement *p = at == SIZE_MAX ? NULL : &s->timed_reservations.list[at].place;
+    size_t count = at == SIZE_MAX ? s->reservation.count : p->count;
+    for (size_t i = 0; i < count; i++) {
+        const struct inventory_gpu *gpu =
+            inventory_gpu(inv, p ? p->items[i].ordinal : s->reservation.ordinals[i]);
+        if (!gpu || !same_smallest_fit(gpu, &holder->group->query->request, r))
+            return false;
+    }
+    return count > 0;
+}
+
 static bool asks_alike(const struct sched *s, const struct inventory *inv,
                        const struct entry *holder, const struct fit_query *q)
 {
     const struct fit_query *own = holder->group->query;
-    size_t at = reservation_find(s, holder);
-    const struct placement *p = at == SIZE_MAX ? NULL : &s->timed_reservations.list[at].place;
-    size_t count = at == SIZE_MAX ? s->reservation.count : p->count;
-    bool alike = count && holder != s->claim && !own->replica && !q->replica &&
-                 q->request.count == own->request.count &&
-                 q->requested.cpu_milli >= own->requested.cpu_milli &&
-                 q->requested.mem_bytes >= own->requested.mem_bytes;
-    for (size_t i = 0; alike && i < count; i++) {
-        const struct inventory_gpu *gpu =
-            inventory_gpu(inv, p ? p->items[i].ordinal : s->reservation.ordinals[i]);
-        alike = gpu && same_smallest_fit(gpu, &own->request, &q->request);
-    }
-    return alike;
+    if (holder == s->claim)
+        return false;
+    if (own->replica || q->replica)
+        return false;
+    if (q->request.count != own->request.count)
+        return false;
+    return needs_as_much_of_node(q, own) && fits_reserved_gpus_alike(s, inv, holder, &q->request);
 }
 
 /* True if a reservation for `e` in the holder's position has the same start and placement. */
@@ -60,13 +83,25 @@ static bool gets_same(struct sched *s, const struct inventory *inv, const struct
     return same;
 }
 
+/* The same, if `e` took a whole GPU instead of its smallest fit. */
+static bool gets_same_as_whole(struct sched *s, const struct inventory *inv,
+                               const struct entry *holder, struct entry *e, struct now now)
+{
+    struct whole_gpu_job whole;
+    if (holder == s->reservation.entry)
+        return false;
+    return whole_gpu_job_init(&whole, s, inv, e) && gets_same(s, inv, holder, &whole.entry, now);
+}
+
 static bool may_succeed(const struct entry *e, const struct entry *holder)
 {
     if (e->group->next_in_line && !priority_outranks(e, holder))
         return false;
     bool only_shorter = e->order > holder->order && entry_compare_shortest(e, holder) < 0 &&
                         job_group_compare(e->group, holder->group) == 0;
-    return !only_shorter && (!e->group->next_of_all || next_job_displaces(e, holder));
+    if (only_shorter)
+        return false;
+    return !e->group->next_of_all || next_job_displaces(e, holder);
 }
 
 struct entry *reservation_successor(struct sched *s, const struct inventory *inv,
@@ -79,12 +114,9 @@ struct entry *reservation_successor(struct sched *s, const struct inventory *inv
         if (q == holder->group->query || !q->waiting.count || !asks_alike(s, inv, holder, q))
             continue;
         struct entry *e = priority_first_of_query(s, inv, q, limit_us, now);
-        struct whole_gpu_job whole;
         if (!e || !may_succeed(e, holder) || !priority_before(s, e, best, now.boot_us))
             continue;
-        if (gets_same(s, inv, holder, e, now) ||
-            (holder != s->reservation.entry && whole_gpu_job_init(&whole, s, inv, e) &&
-             gets_same(s, inv, holder, &whole.entry, now)))
+        if (gets_same(s, inv, holder, e, now) || gets_same_as_whole(s, inv, holder, e, now))
             best = e;
     }
     return best;
