@@ -1,5 +1,6 @@
 """The tools, the build directory and the sources that scripts/demo and scripts/package use."""
 import io
+import json
 import pathlib
 import shutil
 import subprocess
@@ -71,3 +72,23 @@ def test_an_unpacked_archive_in_another_repository_is_archived_with_public_modes
     with tarfile.open(fileobj=io.BytesIO(subprocess.check_output([clone / "scripts/source-archive"]))) as archive:
         assert {member.name: member.mode for member in archive} == {
             "README.md": 0o644, "scripts/demo-build": 0o755, "scripts/source-archive": 0o755}
+
+
+def test_a_file_is_checked_again_after_a_change_of_a_header_an_option_or_the_check(clone):
+    def unchecked(option="", check="version 1", cache=clone / "cache"):
+        entry = {"directory": str(clone), "file": "a.c", "command": f"gcc {option} -MD -MF a.d -o a.o -c a.c"}
+        (clone / "compile_commands.json").write_text(json.dumps([entry]))
+        return subprocess.check_output([ROOT / "scripts/stamps.py", clone, check, "a.c"], cwd=clone, text=True,
+                                       env={"PATH": "/usr/bin:/bin", "CCACHE_DIR": cache}).splitlines()
+
+    (clone / "a.c").write_text('#include "my header.h"\n')
+    (clone / "my header.h").write_text("int a; // NOLINT\n")
+    name, stamp = unchecked()
+    assert name == "a.c" and unchecked() == [name, stamp]
+    pathlib.Path(stamp).touch()
+    assert not unchecked()
+    assert unchecked(option="-DB") and unchecked(check="version 2") and unchecked(cache="")
+    (clone / "my header.h").write_text("int a;\n")
+    assert unchecked()
+    (clone / "my header.h").unlink()
+    assert unchecked()
