@@ -47,6 +47,15 @@ SCENES = {
     "$ divvy layout plan": Scene(
         "echo 'gpus: [{gpu: gpu1, mode: slices, slices: {1g.10gb: 2, 2g.20gb: 1, 3g.40gb: 1}}]' > lab.yaml"),
     "$ divvy health": Scene("divvy-sim fault gpu1 recovery:reset", gpus="a100-80gb:2 --driver 595.45.04"),
+    "$ divvy doctor\n": Scene("divvy-sim fault gpu1 recovery:reset", gpus="a100-80gb:2 --driver 595.45.04"),
+    "$ divvy shares": Scene(
+        "for account in vision speech; do divvy submit --account $account --gpus 2 -- python3 train.py; done",
+        settings="gpus: {default: {pool: queue}}\n"
+                 "accounts: {vision: {share: 3, users: [anna]}, speech: {share: 1, users: [anna]}}\n"),
+    "$ divvy book list": Scene(  # both today, so that their order does not depend on the weekday
+        "divvy book --gpus 1 --from 14:00 --time 2h; divvy book --slice 1g.10gb:14 "
+        "--from 18:00 --time 90m --weekly --account course --name 'CS 231'",
+        settings="gpus: {default: {pool: queue}}\naccounts: {course: {users: [anna]}}\n"),
     "$ divvy service show": Scene(
         "divvy service start chat --replicas 3 --slice 2g.20gb --listen $PORT --sleep-after 15m -- vllm serve MODEL"),
 }
@@ -60,9 +69,10 @@ MASKS = {
     r"^isolation .*(\n +.*)*": "isolation OF-THE-HOST",
     r"^(chat\.\d .*@)\d +\d+": r"\1 ID",                  # replicas start in any order
     r"^(alone|MIG|time-sliced|MPS)( +[-\d]\S*){7}$": r"\1 FIGURES",
+    r"(?<=%) +\d+\.\d\d ": " GPU-HOURS ",
     r"\S+ s per measurement": "DURATION per measurement",
 }
-READS = re.compile(r"divvy (gpus|queue|why|show|status|health|service show)\b")
+READS = re.compile(r"divvy (gpus|queue|why|show|status|health|doctor|shares|service show)\b")
 NEED_SLURM = ("docs/admin/cluster.md", "docs/admin/slurm.md")  # tests/slurm/test_plain_gpus.py runs their blocks
 QUICK = ("README.md", "docs/user/jobs.md")
 
