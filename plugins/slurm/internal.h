@@ -60,6 +60,7 @@ struct job {
     uint32_t minutes; /* time limit; 0: none */
     bool known;       /* `request` is valid */
     bool leased;
+    bool had_prolog; /* so it will have an epilog */
     struct request request;
     char name[65];
     char refusal[512]; /* why it gets no lease; "" if it was not refused */
@@ -158,6 +159,13 @@ void job_open(spank_t sp, struct job *ret);
 void job_save(const struct job *j);
 /* Requeues the job, unless refuse=fail is set or the request is invalid and would fail again. */
 void job_refuse(struct job *j, int code, const char *why);
+/*
+ * In slurmstepd: open and close `step->job`. With PrologFlags=RunInJob, Slurm calls no plugin's
+ * prolog or epilog. The extern step, which spans the job, then gets the lease. Once it has ended,
+ * the last step to leave returns the lease, so that others keep their slices during KillWait.
+ */
+void job_enter_step(spank_t sp);
+void job_leave_step(void);
 
 #pragma GCC visibility pop
 

@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define STEP_BYTE SLICES_MAX /* of the record: every step has a read lock on it */
+
 static void job_path(uint32_t id, char path[64])
 {
     snprintf(path, 64, JOB_FILES "/%u", id);
@@ -42,49 +44,106 @@ void job_refuse(struct job *j, int code, const char *why)
         slurmctld_call(slurmctld_requeue, j, sizeof *j);
 }
 
+static void get_lease(struct job *j)
+{
+    char answer[ANSWER_SIZE];
+    int r = j->request.slices ? divvyd_request_lease(j, answer) : 0;
+    for (time_t end = monotonic_seconds() + BUSY_S;
+         !waits && divvyd_error_is_temporary(r) && monotonic_seconds() < end;) {
+        usleep(POLL_US);
+        r = divvyd_request_lease(j, answer);
+    }
+    if (r < 0 && !(waits && divvyd_error_is_temporary(r))) {
+        slurm_error("divvy: job %u gets no slice: %s", j->id, answer);
+        job_refuse(j, r, answer);
+    }
+    job_save(j);
+}
+
+static void return_lease(const struct job *j)
+{
+    char answer[ANSWER_SIZE], body[64];
+    snprintf(body, sizeof body, "{\"kind\": \"slurm\", \"id\": \"%u\"}", j->id);
+    int r = divvyd_post("/v1/leases/return", body, j->request.slices ? CALL_MS : PLAIN_MS, answer);
+    for (time_t end = monotonic_seconds() + BUSY_S;
+         j->leased && divvyd_error_is_temporary(r) && monotonic_seconds() < end;) {
+        usleep(POLL_US);
+        r = divvyd_post("/v1/leases/return", body, CALL_MS, answer);
+    }
+    if (r < 0 && r != -EHOSTDOWN) /* `divvy slurm sync` returns it later */
+        slurm_error("divvy: job %u: %s", j->id, answer);
+}
+
+static void remove_record(const struct job *j)
+{
+    char path[64];
+    job_path(j->id, path);
+    unlink(path);
+}
+
 /* Runs as root, once per job and node, where neither slurm_spank_init nor take_option has run. */
 int slurm_spank_job_prolog(spank_t sp, int argc, char **argv)
 {
     struct job j;
-    char answer[ANSWER_SIZE], *value = NULL;
+    char *value = NULL;
     in_prolog = true;
     plugin_read_settings(argc, argv);
     job_open(sp, &j);
+    j.had_prolog = true;
     j.known = slurmctld_call(slurmctld_load_job, &j, sizeof j);
     if (!waits && !j.request.slices && /* a site without job_submit.lua has only the option */
         spank_option_getopt(sp, &slice_option, &value) == ESPANK_SUCCESS && value)
         j.known = request_parse_option(value, &j.request);
-    int r = j.request.slices ? divvyd_request_lease(&j, answer) : 0;
-    for (time_t end = monotonic_seconds() + BUSY_S;
-         !waits && divvyd_error_is_temporary(r) && monotonic_seconds() < end;) {
-        usleep(POLL_US);
-        r = divvyd_request_lease(&j, answer);
-    }
-    if (r < 0 && !(waits && divvyd_error_is_temporary(r))) {
-        slurm_error("divvy: job %u gets no slice: %s", j.id, answer);
-        job_refuse(&j, r, answer);
-    }
-    job_save(&j);
+    get_lease(&j);
     return 0;
 }
 
 /* Runs as root after the job's last process, also if the job failed or was cancelled. */
 int slurm_spank_job_epilog(spank_t sp, int argc, char **argv)
 {
-    char answer[ANSWER_SIZE], body[64], path[64];
     struct job j;
     plugin_read_settings(argc, argv);
     job_open(sp, &j);
-    job_path(j.id, path);
-    unlink(path);
-    snprintf(body, sizeof body, "{\"kind\": \"slurm\", \"id\": \"%u\"}", j.id);
-    int r = divvyd_post("/v1/leases/return", body, j.request.slices ? CALL_MS : PLAIN_MS, answer);
-    for (time_t end = monotonic_seconds() + BUSY_S;
-         j.leased && divvyd_error_is_temporary(r) && monotonic_seconds() < end;) {
-        usleep(POLL_US);
-        r = divvyd_post("/v1/leases/return", body, CALL_MS, answer);
-    }
-    if (r < 0 && r != -EHOSTDOWN) /* `divvy slurm sync` returns it later */
-        slurm_error("divvy: job %u: %s", j.id, answer);
+    remove_record(&j);
+    return_lease(&j);
     return 0;
+}
+
+/* ---- jobs without a prolog and an epilog ---- */
+
+static bool lock_step_byte(short type)
+{
+    struct flock byte = { .l_type = type, .l_whence = SEEK_SET, .l_start = STEP_BYTE, .l_len = 1 };
+    return fcntl(job_fd, F_OFD_SETLK, &byte) == 0;
+}
+
+void job_enter_step(spank_t sp)
+{
+    struct job *j = &step->job;
+    job_open(sp, j);
+    lock_step_byte(F_RDLCK);
+    if (j->had_prolog || step->id != SLURM_EXTERN_CONT)
+        return;
+    *j = (struct job){ .id = j->id, .uid = j->uid }; /* an earlier run may have left its record */
+    j->known = slurmctld_call(slurmctld_load_job, j, sizeof *j);
+    get_lease(j);
+}
+
+/* The extern step marks the job's end by removing the record. */
+static bool leaves_last(void)
+{
+    struct stat st;
+    if (step->id == SLURM_EXTERN_CONT)
+        remove_record(&step->job);
+    lock_step_byte(F_UNLCK);
+    bool ended = fstat(job_fd, &st) == 0 && st.st_nlink == 0;
+    return ended && lock_step_byte(F_WRLCK);
+}
+
+void job_leave_step(void)
+{
+    if (step && !step->job.had_prolog && leaves_last())
+        return_lease(&step->job);
+    close(job_fd);
+    job_fd = -1;
 }

@@ -186,7 +186,7 @@ int slurm_spank_init_post_opt(spank_t sp, int argc, char **argv)
     pthread_mutexattr_setrobust(&kind, PTHREAD_MUTEX_ROBUST);
     pthread_mutex_init(&step->lock, &kind);
     spank_get_item(sp, S_JOB_STEPID, &step->id);
-    job_open(sp, &step->job);
+    job_enter_step(sp);
     if (step->job.known) /* here, because Slurm 24.11 forbids its API in slurm_spank_user_init */
         choose_slices();
     return 0;
@@ -237,7 +237,6 @@ int slurm_spank_exit(spank_t sp, int argc, char **argv)
 {
     (void)sp, (void)argc, (void)argv;
     if (job_fd >= 0)
-        close(job_fd);
-    job_fd = -1;
+        job_leave_step();
     return 0;
 }
