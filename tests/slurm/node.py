@@ -7,6 +7,7 @@ DIVVY_SLURM_ROOT names another root, with another release of Slurm in it.
 """
 import collections
 import errno
+import json
 import os
 import pathlib
 import re
@@ -69,6 +70,18 @@ def build_plugin(target: pathlib.Path) -> None:
     harness.run("cc", "-shared", "-fPIC", "-O2", "-Wall", "-o", target,
                 harness.SOURCE / "plugins/slurm/slice.c", f"-I{harness.SOURCE}/src/libdivvy", f"-I{headers}",
                 f"-L{library}", f"-Wl,-rpath,{library}", "-ldivvy")
+
+
+def install_plugin(node: "Place") -> pathlib.Path:
+    """Where the package puts it, in the node's own mount namespace."""
+    options = {one["name"]: one["value"]
+               for one in json.loads((harness.BUILD / "meson-info/intro-buildoptions.json").read_text())}
+    release = re.search(r"\d+\.\d+", node.run("slurmd", "-V").stdout)[0]
+    build_plugin(node.dir / "log/slice.so")
+    node.run("mount", "-t", "tmpfs", "none", options["prefix"])
+    path = pathlib.Path(options["prefix"], "libexec/divvy/slurm", release, "slice.so")
+    node.run("install", "-D", "/run/slurm/slice.so", path)
+    return path
 
 
 def rewrite(conf: pathlib.Path, text: str) -> None:

@@ -12,7 +12,7 @@ import pytest
 
 import harness
 from harness import until
-from node import BASICS, CGROUP_CONF, HERE, PARTITION, Node, build_plugin, require_slurm
+from node import BASICS, CGROUP_CONF, HERE, PARTITION, Node, install_plugin, require_slurm
 from probe import PROBE, capabilities, finished, gpus, seen
 
 JOBS = int(os.environ.get("DIVVY_SLURM_JOBS", 20))
@@ -38,16 +38,6 @@ end
 function slurm_job_modify() return slurm.SUCCESS end
 return slurm.SUCCESS
 """}
-
-
-def install_plugin(node):
-    """Where the package puts it, in the node's own mount namespace."""
-    options = {one["name"]: one["value"]
-               for one in json.loads((harness.BUILD / "meson-info/intro-buildoptions.json").read_text())}
-    release = re.search(r"\d+\.\d+", node.run("slurmd", "-V").stdout)[0]
-    build_plugin(node.dir / "log/slice.so")
-    node.run("mount", "-t", "tmpfs", "none", options["prefix"])
-    node.run("install", "-D", "/run/slurm/slice.so", f"{options['prefix']}/libexec/divvy/slurm/{release}/slice.so")
 
 
 @pytest.fixture

@@ -66,7 +66,7 @@ def test_a_step_with_one_of_several_slices_has_an_index_on_request(cluster, bind
 
 
 def test_an_older_setup_keeps_uuids_unless_the_job_asks(cluster):
-    file = cluster.etc / "plugstack.conf"
+    file, = (one for one in cluster.etc.glob("*plug*.conf") if "bind=auto" in one.read_text())
     current = file.read_text()
     file.write_text(current.replace(" bind=auto", ""))
     try:

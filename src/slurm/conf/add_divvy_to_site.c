@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/strv.h"
 #include "slurm/conf/config_lookups.h"
+#include "slurm/conf/plugstack.h"
 #include "slurm/conf/site_policy.h"
 
 void slurm_adoption_done(struct slurm_adoption *a)
@@ -198,32 +199,6 @@ static void edit_confinement(const struct slurm_site *s, struct slurm_adoption *
                               "files: jobs can then open only the GPUs that they request.\n");
 }
 
-static void enable_all_requests(const struct slurm_line *line, struct slurm_adoption *ret)
-{
-    AUTO(text) struct text t = TEXT_INIT;
-    for (const struct slurm_setting *w = line->settings; w < line->settings + line->count; w++)
-        if (!slurm_list_has("busy,requests", w->key))
-            slurm_add_setting(&t, w->key, w->value);
-    text_add(&t, " busy=wait requests=all\n");
-    slurm_edit(&ret->edits, line->file, line->line, t.buf);
-    text_add(&ret->notes,
-             "requests=all applies to every node with the plugin: make the patch on each "
-             "of them, and restart their slurmd and divvy-slurm-sync.\n");
-}
-
-static void edit_plugin(const struct slurm_site *s, const struct slurm_host *host,
-                        struct slurm_adoption *ret)
-{
-    const struct slurm_line *line = slurm_plugin_line(s);
-    auto_free char *fresh = slurm_plugstack_line(host);
-    if (!line)
-        slurm_edit(&ret->edits, s->plugstack_name, 0, fresh);
-    else if (s->all_requests && !slurm_plugin_has_all_requests(s))
-        enable_all_requests(line, ret);
-    else if (!slurm_value(line, "busy"))
-        set(ret, s->plugstack_name, line, "busy", "wait");
-}
-
 static void edit_accounting(const struct slurm_site *s, const struct slurm_counts *counts,
                             struct slurm_adoption *ret)
 {
@@ -309,7 +284,7 @@ int slurm_adopt(const struct slurm_site *site, const struct slurm_host *host,
         if (!slurm_policy_prolog_at_allocation(&site->conf))
             (void)extend(site, "PrologFlags", "", "Alloc", ret); /* likewise */
         edit_accounting(site, counts, ret);
-        edit_plugin(site, host, ret);
+        slurm_plugstack_adopt(site, host, ret);
     }
     return 0;
 }

@@ -28,6 +28,7 @@ void slurm_site_done(struct slurm_site *s)
     free(s->gres_name);
     free(s->cgroup_name);
     free(s->plugstack_name);
+    free(s->plugin_conf_name);
     free(s->submit_name);
     free(s->submit_script);
     *s = (struct slurm_site)SLURM_SITE_INIT;

@@ -195,6 +195,18 @@ static void plugin_can_drain_the_node(const struct slurm_rule_context *l)
     }
 }
 
+static void plugin_does_not_load(const struct slurm_rule_context *l)
+{
+    const struct slurm_line *line = slurm_plugin_line(l->site);
+    if (!l->site->plugin_not_loaded || !slurm_gres_sum(l->has, "unit", NULL))
+        return;
+    slurm_add_finding(l, SEVERITY_TROUBLE, "plugin_not_loaded", l->site->plugstack_name, line,
+                      text_dup("Slurm does not load this plugin: jobs get no slices and can open "
+                               "Divvy's GPUs, so divvy-slurm-sync drains the node"),
+                      text_dup("install the plugin for the release that slurmd -V prints\n"
+                               "then apply the patch from: divvy slurm conf --diff"));
+}
+
 bool slurm_has_placeholder_node(const struct slurm_site *s)
 {
     const struct slurm_line *own = slurm_node_line(s);
@@ -237,8 +249,17 @@ static void hybrid_cgroups(const struct slurm_rule_context *l)
 }
 
 slurm_rule *const slurm_job_rules[] = {
-    node_is_defined_twice,       devices_are_open,  tasks_are_not_confined,
-    slices_are_only_counted,     type_is_not_known, gpus_cannot_be_asked_for,
-    one_job_takes_all_memory,    node_has_one_cpu,  plugin_can_drain_the_node,
-    slices_cannot_be_waited_for, hybrid_cgroups,    NULL,
+    node_is_defined_twice,
+    devices_are_open,
+    tasks_are_not_confined,
+    slices_are_only_counted,
+    type_is_not_known,
+    gpus_cannot_be_asked_for,
+    one_job_takes_all_memory,
+    node_has_one_cpu,
+    plugin_can_drain_the_node,
+    plugin_does_not_load,
+    slices_cannot_be_waited_for,
+    hybrid_cgroups,
+    NULL,
 };

@@ -15,6 +15,7 @@ struct slurm_host {
     uint32_t cpus;
     uint64_t mem_mib;
     const char *plugin;             /* path of slice.so */
+    const char *plugin_include;     /* the path to include (plugstack.h); NULL: unknown */
     const char *root;               /* DIVVY_ROOT of a private instance, or NULL */
     uint32_t release;               /* Slurm release: 2205, 2411; 0: unknown */
     bool fixed_slices;              /* some node of the site has a type such as gpu:2g.20gb */

@@ -8,6 +8,7 @@
 #include "base/macros.h"
 #include "slurm/conf/config_lookups.h"
 #include "slurm/conf/job_submit.h"
+#include "slurm/conf/plugstack.h"
 
 #define PLACEHOLDER "could-be"
 #define OWN_GRES "mig,unit,vram,room"
@@ -109,7 +110,6 @@ static void edit_lists(const struct slurm_line *line, bool lua, struct slurm_edi
 
 void slurm_remove_shared(const struct slurm_site *site, bool lua, struct slurm_adoption *ret)
 {
-    const struct slurm_line *plugin = slurm_plugin_line(site);
     for (size_t i = 0; i < site->conf.count; i++) {
         const struct slurm_line *line = &site->conf.lines[i];
         if (text_same(slurm_value(line, "NodeName"), PLACEHOLDER))
@@ -117,8 +117,7 @@ void slurm_remove_shared(const struct slurm_site *site, bool lua, struct slurm_a
         else
             edit_lists(line, lua, &ret->edits);
     }
-    if (plugin)
-        slurm_edit(&ret->edits, plugin->file, plugin->line, "");
+    slurm_plugstack_remove(site, &ret->edits);
 }
 
 char *slurm_remove_chain(const char *script)

@@ -18,6 +18,8 @@
 #include "slurm/conf/line_edits.h"
 #include "slurm/conf/gpu_config_compare.h"
 #include "slurm/conf/config_lookups.h"
+#include "slurm/conf/plugin_probe.h"
+#include "slurm/conf/plugstack.h"
 
 #define FILE_MAX (16u << 20)
 #define DEPTH_MAX 8
@@ -60,6 +62,19 @@ static char *include_path(const struct reader *rd, const char *from, const char 
     return text_fmt("%.*s%s", slash ? (int)(slash - from + 1) : 0, from, name);
 }
 
+static char *plugin_conf_beside(const char *path)
+{
+    return text_fmt("%.*s" SLURM_PLUGIN_CONF, (int)(file_base_name(path) - path), path);
+}
+
+/* The include's own path would lead out of a copy of the directory, or without the plugin nowhere. */
+static int follow_plugin_conf(const struct reader *rd, const char *from, int depth, struct err *e)
+{
+    auto_free char *path = plugin_conf_beside(from);
+    int r = read_one(rd, path, depth + 1, e);
+    return r == -ENOENT ? 0 : r;
+}
+
 /* Follows "include FILE", where FILE can be a glob pattern. */
 static int follow(const struct reader *rd, const char *from, const char *name, int depth,
                   struct err *e)
@@ -67,6 +82,8 @@ static int follow(const struct reader *rd, const char *from, const char *name, i
     auto_free char *path = include_path(rd, from, name);
     glob_t found = { .gl_pathc = 0 };
     int r = 0;
+    if (slurm_is_plugin_include(name))
+        return follow_plugin_conf(rd, from, depth, e);
     if (!strpbrk(name, "*?["))
         return read_one(rd, path, depth + 1, e);
     if (glob(path, 0, NULL, &found) == 0)
@@ -208,6 +225,8 @@ int slurm_site_read(const char *dir, const char *node, struct slurm_site *ret, s
     if (r == 0)
         r = read_optional(where, plug ? slurm_value(plug, "PlugStackConfig") : "plugstack.conf",
                           (struct reader){ NULL, &ret->plugstack }, &ret->plugstack_name, e);
+    if (r == 0)
+        ret->plugin_conf_name = plugin_conf_beside(ret->plugstack_name);
     ret->all_requests = slurm_plugin_has_all_requests(ret);
     return r;
 }
@@ -269,4 +288,6 @@ void slurm_site_check_files(struct slurm_site *s, const char *driver_root)
             (void)note_missing(s->plugstack.lines[i].settings[1].value, &m);
     s->no_nvml_link = lacks_nvml_link("");
     s->hybrid = has_hybrid_cgroups();
+    if (slurm_plugin_line(s))
+        s->plugin_not_loaded = slurm_plugin_probe(s->conf_name) == SLURM_PLUGIN_NOT_LOADED;
 }

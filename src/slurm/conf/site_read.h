@@ -20,8 +20,8 @@
 int slurm_site_read(const char *dir, const char *node, struct slurm_site *ret, struct err *e);
 
 /*
- * Sets `missing`, `no_nvml_link` and `hybrid`. Paths in /dev are looked up under `driver_root`
- * (NULL: /).
+ * Sets `missing`, `no_nvml_link`, `hybrid` and `plugin_not_loaded`, for which it runs srun. Paths
+ * in /dev are looked up under `driver_root` (NULL: /).
  */
 void slurm_site_check_files(struct slurm_site *s, const char *driver_root);
 

@@ -41,6 +41,35 @@ static uint32_t find_release(void)
     return slurm_parse_release(end.output);
 }
 
+static size_t count_slashes(const char *path)
+{
+    size_t count = 0;
+    for (; *path; path++)
+        count += *path == '/';
+    return count;
+}
+
+/*
+ * The path from the plugin's directory to its line (slurm/conf/plugstack.h) in the configuration
+ * that this node's Slurm reads; --dir may name a copy. NULL if there is none that Slurm can include.
+ */
+static char *find_plugin_include(const char *plugin)
+{
+    AUTO(slurm_site) struct slurm_site live = SLURM_SITE_INIT;
+    AUTO(text) struct text t = TEXT_INIT;
+    if (slurm_site_read(NULL, NULL, &live, NULL) < 0 || live.plugin_conf_name[0] != '/')
+        return NULL;
+    text_addn(&t, plugin, (size_t)(strrchr(plugin, '/') - plugin));
+    auto_free char *real = realpath(t.buf, NULL);
+    size_t depth = count_slashes(t.buf);
+    if (real && count_slashes(real) > depth) /* too many do no harm: "/.." is "/" */
+        depth = count_slashes(real);
+    for (size_t i = 0; i < depth; i++)
+        text_add(&t, "/..");
+    text_add(&t, live.plugin_conf_name);
+    return strpbrk(t.buf, " \t\n#=*?[\\") ? NULL : text_take(&t);
+}
+
 static bool is_empty(const char *dir)
 {
     auto_dir DIR *d = opendir(dir);
@@ -179,10 +208,12 @@ int slurm_conf(const struct session *s, const struct slurm_args *c)
     (void)device_numbers_read(driver ? driver : "/", &site.numbers, NULL); /* for fixed slices */
     uint32_t release = find_release();
     auto_free char *plugin = slurm_plugin_path(release);
+    auto_free char *include = find_plugin_include(plugin);
     uint64_t mib = sysinfo(&machine) < 0 ? 0 : machine.totalram * machine.mem_unit >> 20;
     struct slurm_host n = { .cpus = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN),
                             .mem_mib = mib > 2 * RESERVED_MIB ? mib - RESERVED_MIB : mib,
                             .plugin = plugin,
+                            .plugin_include = include,
                             .root = s->root ? s->root : getenv("DIVVY_ROOT"),
                             .release = release };
     return configure(s, c, &site, &n);

@@ -71,7 +71,9 @@ static int diff_edits(const struct slurm_site *site, const char *dir,
         if (first < i || (r = read_text(path, &before, e)) < 0)
             continue;
         after = slurm_edits_apply(edits, path, before);
-        bool deleted = !after[0] && text_same(path, site->plugstack_name);
+        bool loads_plugin =
+            text_same(path, site->plugstack_name) || text_same(path, site->plugin_conf_name);
+        bool deleted = !after[0] && loads_plugin;
         r = print_diff(dir, path, before, deleted ? NULL : after, e);
     }
     return r;
@@ -103,6 +105,14 @@ static void warn_of_unused_script(const struct slurm_site *site, const char *dir
                         path);
 }
 
+static bool adds_plugin(const struct slurm_edits *edits, const struct slurm_host *host)
+{
+    for (size_t i = 0; i < edits->count; i++)
+        if (strstr(edits->list[i].text, host->plugin))
+            return true;
+    return false;
+}
+
 static char *site_dir(const struct slurm_site *site)
 {
     const char *name = site->conf_name;
@@ -127,7 +137,7 @@ int slurm_diff(const struct slurm_site *site, const struct slurm_adoption *a,
         warn_of_unused_script(site, dir);
     for (const char *note = a->notes.buf; r == 0 && *note; note += strcspn(note, "\n") + 1)
         subcommand_note("%.*s", (int)strcspn(note, "\n"), note);
-    if (r == 0 && counts->units_max && !slurm_plugin_line(site) && access(host->plugin, F_OK) < 0)
+    if (r == 0 && adds_plugin(&a->edits, host) && access(host->plugin, F_OK) < 0)
         subcommand_note("%s is missing: install divvy-slurm, or build the plugin for this Slurm",
                         host->plugin);
     return r;

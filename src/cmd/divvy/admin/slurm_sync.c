@@ -29,8 +29,10 @@
  */
 #define VERIFY_LIVE_US (10 * CLOCK_SECOND)
 #define VERIFY_CONSTANT_US (30 * CLOCK_SECOND)
-#define LINGER_US CLOCK_MINUTE /* how long a process may outlast its lease */
+#define PROBE_US (4 * CLOCK_SECOND) /* less than WAIT_MS, so every idle round probes the plugin */
+#define LINGER_US CLOCK_MINUTE      /* how long a process may outlast its lease */
 #define DRAIN_REASON "divvy: "
+#define PLUGIN_REASON "plugin unavailable"
 
 int sync_command(char *const *argv, char **ret_output, struct err *e)
 {
@@ -106,12 +108,40 @@ static int update_node(const struct slurm_sync_state *s, const char *first, cons
     return sync_command(argv, NULL, e);
 }
 
+static bool has_configured_gpus(const char *present, const char *configured)
+{
+    struct slurm_gres g;
+    for (const char *at = configured; slurm_gres_next(&at, &g);) {
+        bool typed_gpu = text_same(g.name, "gpu") && g.type[0];
+        if (typed_gpu &&
+            slurm_gres_sum(present, "gpu", g.type) != slurm_gres_sum(configured, "gpu", g.type))
+            return false;
+    }
+    return slurm_gres_sum(present, "gpu", NULL) == slurm_gres_sum(configured, "gpu", NULL);
+}
+
+/*
+ * After a node's GPUs have changed in slurm.conf, slurmctld shows the old ones until slurmd has
+ * registered. Sent back, they would replace the new definition, and the node would stay invalid. A
+ * node that takes jobs needs its counts all the same: its files are merely ahead of Slurm.
+ */
+static bool awaits_registration(const struct slurm_sync_state *s, const char *shown)
+{
+    auto_free char *present = sync_value(shown, " Gres="), *state = sync_value(shown, " State=");
+    if (has_configured_gpus(present, s->gres))
+        return false;
+    return strstr(state, "DRAIN") || strstr(state, "DOWN") ||
+           strstr(shown, " SlurmdStartTime=None");
+}
+
 /* scontrol replaces the whole list, so the site's own entries are sent back with ours. */
 static int send_counts(struct slurm_sync_state *s, const char *shown, const char *counts,
                        struct err *e)
 {
     auto_free char *present = sync_value(shown, " Gres=");
     reread_node_settings(s);
+    if (awaits_registration(s, shown))
+        return 0;
     /* When slurmd registers, slurmctld resets the counts but not the padding, and shows too many. */
     const char *totals = slurm_gres_sum(s->gres, "unit", NULL) ? s->gres : present;
     auto_free char *padded = slurm_gres_keep_totals(counts, totals);
@@ -132,7 +162,8 @@ static int send_counts(struct slurm_sync_state *s, const char *shown, const char
 /* Why sync drained the node, such as "unhealthy gpu1"; "" if it did not. Caller frees. */
 static char *own_drain_reason(const char *shown)
 {
-    static const char *const words[] = { "unhealthy", "reserved", "divvyd", "disk", "driver" };
+    static const char *const words[] = { "unhealthy", "reserved", "divvyd",
+                                         "disk",      "driver",   "plugin" };
     for (size_t i = 0; i < ARRAY_LEN(words); i++) {
         auto_free char *key = text_fmt(" Reason=" DRAIN_REASON "%s ", words[i]);
         auto_free char *next = sync_value(shown, key);
@@ -141,6 +172,12 @@ static char *own_drain_reason(const char *shown)
             return text_fmt("%s %s", words[i], next);
     }
     return text_dup("");
+}
+
+/* Without the plugin, any job can open Divvy's GPUs. */
+static bool needs_plugin(const struct slurm_sync_state *s)
+{
+    return slurm_gres_sum(s->gres, "unit", NULL) > 0;
 }
 
 /* Slurm cannot take one of several GPUs out of service. Others' drains are left alone. */
@@ -154,6 +191,9 @@ static int send_drain(struct slurm_sync_state *s, const char *shown, const char 
     bool own = named[0] && !strstr(state, "REBOOT"); /* resuming would cancel the reboot */
     if (out ? !own || text_same(named, drain) : !drain[0])
         return 0;
+    if (text_same(named, PLUGIN_REASON) && needs_plugin(s) &&
+        s->plugin.state == SLURM_PLUGIN_UNKNOWN)
+        return 0; /* an earlier sync knew more */
     int r = drain[0] ? update_node(s, "state=drain", reason, e)
                      : update_node(s, "state=resume", NULL, e);
     if (r == 0)
@@ -278,6 +318,22 @@ static void ignore_lingering_processes(struct slurm_sync_state *s, struct invent
     }
 }
 
+/* A probe without an answer changes nothing. */
+static void probe_plugin(struct slurm_sync_state *s)
+{
+    int64_t now_us = clock_now().boot_us;
+    if (s->plugin.probed_boot_us && now_us - s->plugin.probed_boot_us < PROBE_US)
+        return;
+    s->plugin.probed_boot_us = now_us;
+    enum slurm_plugin_state state = slurm_plugin_probe(s->plugin.conf);
+    if (state != SLURM_PLUGIN_UNKNOWN)
+        s->plugin.state = state;
+    if (state == SLURM_PLUGIN_NOT_LOADED) {
+        reread_node_settings(s); /* Divvy may have been removed */
+        s->sent_boot_us = 0;     /* verify the drain: somebody may have resumed the node */
+    }
+}
+
 static int sync_node(struct slurm_sync_state *s, json_t *leases, struct err *e)
 {
     AUTO(slurm_counts)
@@ -291,7 +347,12 @@ static int sync_node(struct slurm_sync_state *s, json_t *leases, struct err *e)
         ignore_lingering_processes(s, &inv);
     slurm_count_gres(&inv, &counts);
     slurm_add_gres(&gres, &counts);
-    slurm_add_drain_reason(&drain, &inv, s->all_requests);
+    if (needs_plugin(s))
+        probe_plugin(s);
+    if (needs_plugin(s) && s->plugin.state == SLURM_PLUGIN_NOT_LOADED)
+        text_add(&drain, PLUGIN_REASON);
+    else
+        slurm_add_drain_reason(&drain, &inv, s->all_requests);
     return inv.gpu_count ? send_node(s, gres.buf, drain.buf, penalty_of(s, &inv, leases), e) : 0;
 }
 
@@ -405,6 +466,7 @@ static int find_file(struct slurm_sync_state *s, struct err *e)
     bool sites = s->jobs_wait && !strstr(line->file, "divvy-node.conf");
     s->file = text_dup(copy || sites || !alone || access(line->file, W_OK) < 0 ? "" : line->file);
     s->node = text_dup(site.node);
+    s->plugin.conf = text_dup(site.conf_name);
     take_node_settings(s, &site);
     s->all_requests = site.all_requests && slurm_gres_sum(s->gres, "vram", NULL);
     s->has_placeholder_node = slurm_has_placeholder_node(&site);
@@ -434,6 +496,7 @@ int slurm_sync(const struct session *session, const struct slurm_args *c)
     free(s.drain);
     free(s.script);
     free(s.gres);
+    free(s.plugin.conf);
     json_decref(s.unmanaged);
     free(s.summary.state);
     return r < 0 ? subcommand_fail(session, &e) : STATUS_OK;

@@ -3,6 +3,7 @@
 #define DIVVY_CMD_DIVVY_ADMIN_SLURM_SYNC_H
 
 #include "cmd/divvy/admin/slurm.h"
+#include "slurm/conf/plugin_probe.h"
 
 #define SYNC_COMMAND_US (20 * CLOCK_SECOND) /* time limit of scontrol and squeue */
 
@@ -33,6 +34,11 @@ struct slurm_sync_state {
         int64_t level_us; /* rises while divvyd grants no leases, and falls while it does */
         char drain[32];   /* the reason; "": the outage is too short, or over */
     } outage;
+    struct {
+        char *conf;                    /* path of slurm.conf */
+        int64_t probed_boot_us;        /* 0: never */
+        enum slurm_plugin_state state; /* the last answer */
+    } plugin;
     struct {
         char *state; /* as last sent, without measurements; NULL: none yet */
         int64_t sent_boot_us;
