@@ -110,7 +110,11 @@ def test_a_sync_before_slurmd_restarts_does_not_bring_back_the_old_gpus(site, gp
         return site.state() == "idle"
 
     until(resumed, "the node is in service", every=0.5)
-    assert (site.gres()[gpu], site.gres()["unit:mem"]) == (1, 8)
+    assert site.run("divvy", "slurm", "sync", "--once").stdout.startswith(f"node2  {gpu}:1,unit:mem:8,")
+    site.restart("slurmd")
+    output = finished(site, site.submit(PROBE, f"--gres={gpu}:1"))
+    assert gpus(seen(output)[1]) == ["nvidia1"]
+    wait_for_state(site, "idle")
 
 
 def test_a_lease_ends_with_the_last_step_of_a_job_that_has_an_extern_step(site):

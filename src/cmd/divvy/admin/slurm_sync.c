@@ -134,6 +134,29 @@ static bool awaits_registration(const struct slurm_sync_state *s, const char *sh
            strstr(shown, " SlurmdStartTime=None");
 }
 
+static int send_gres(const struct slurm_sync_state *s, const char *site, const char *counts,
+                     struct err *e)
+{
+    auto_free char *merged = slurm_gres_merge(site, counts);
+    auto_free char *setting = text_fmt("gres=%s", merged);
+    int r = update_node(s, setting, NULL, e);
+    if (r == 0)
+        printf("%s  %s\n", s->node, merged);
+    return r;
+}
+
+/*
+ * If the old slurmd registered with the new slurmctld, Slurm 22.05 goes on showing its GPUs. It
+ * schedules the configured ones, and refuses a list with any others.
+ */
+static bool refused_shown_gpus(const struct slurm_sync_state *s, const char *present,
+                               const struct err *e)
+{
+    if (!strstr(e->text, "Invalid generic resource"))
+        return false;
+    return slurm_gres_sum(present, "unit", NULL) && !has_configured_gpus(present, s->gres);
+}
+
 /* scontrol replaces the whole list, so the site's own entries are sent back with ours. */
 static int send_counts(struct slurm_sync_state *s, const char *shown, const char *counts,
                        struct err *e)
@@ -145,17 +168,16 @@ static int send_counts(struct slurm_sync_state *s, const char *shown, const char
     /* When slurmd registers, slurmctld resets the counts but not the padding, and shows too many. */
     const char *totals = slurm_gres_sum(s->gres, "unit", NULL) ? s->gres : present;
     auto_free char *padded = slurm_gres_keep_totals(counts, totals);
-    auto_free char *merged = slurm_gres_merge(present, padded);
-    auto_free char *own = slurm_gres_merge("", counts), *setting = text_fmt("gres=%s", merged);
+    auto_free char *own = slurm_gres_merge("", counts);
     bool offered = slurm_gres_sum(own, "unit", "mem") || slurm_gres_sum(present, "unit", NULL);
     if (!own[0] || !offered || (text_same(s->sent, counts) && slurm_gres_matches(present, own)))
         return 0;
     s->recounted = true;
     int r = write_file(s, padded, e);
     if (r == 0)
-        r = update_node(s, setting, NULL, e);
-    if (r == 0)
-        printf("%s  %s\n", s->node, merged);
+        r = send_gres(s, present, padded, e);
+    if (r < 0 && refused_shown_gpus(s, present, e))
+        r = send_gres(s, s->gres, padded, e);
     return r;
 }
 
