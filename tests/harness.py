@@ -241,6 +241,7 @@ class Machine:
         self.env = {**os.environ, **hermetic.without_driver(folder.parent), "DIVVY_SIM": str(folder),
                     "DIVVY_DRIVER_ROOT": f"{folder}/root",
                     "PATH": f"{PROGRAMS}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8"}
+        self.env["DIVVY_HOST_TIMEOUT"] = str(int(PATIENCE) + 1)
         self.env.pop("LD_LIBRARY_PATH", None)
 
     def sim(self, *words, check=True):

@@ -19,9 +19,9 @@ class Response:
 class WebProcess:
     """A user's page, or the board with "--board". A context manager."""
 
-    def __init__(self, divvy, *options, user=None, env=None):
+    def __init__(self, divvy, *options, user=None, env=None, before=()):
         login = ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"] if user else []
-        self.process = subprocess.Popen([*login, divvy.client, "--json", "web", *map(str, options)], text=True,
+        self.process = subprocess.Popen([*login, divvy.client, *before, "--json", "web", *map(str, options)], text=True,
                                         env={**divvy.env, **(env or {})}, stdin=subprocess.DEVNULL,
                                         stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.cookie = None

@@ -10,6 +10,7 @@ import pytest
 from selenium.webdriver.common.keys import Keys
 
 from harness import until
+from separate_servers import Servers
 from services import free_port
 from web_process import WebProcess
 
@@ -287,3 +288,17 @@ def test_vgpus_appear_with_their_vm_and_license(box, page):
         page.wait_text(".map .cell.closed", "no VM")
         page.go("#/gpus")
         page.wait_text("main", "0000:07:00.6")
+
+
+def test_the_cluster_page_shows_separate_servers(box, page):
+    with Servers(box) as lab:
+        for name in "gpu01", "gpu02":
+            lab.add(name)
+            lab.occupy(name, "--name", f"on-{name}")
+        with WebProcess(box.divvy, "--port", 0, env=lab.env, before=("--host", "all,down")) as process:
+            page.open(process.link["url"])
+            page.wait_text("table", "gpu01:1 on-gpu01")
+            page.wait_text("table", "gpu02:1 on-gpu02")
+            page.wait_text("#view", "No route to host")
+            page.audit("separate-servers")
+            assert page.errors() == []

@@ -138,7 +138,8 @@ class TestBothKinds:
 
     @pytest.mark.parametrize("page", ["cluster.md", "slurm.md"])
     def test_the_first_example_prints_what_the_page_shows(self, cluster, page):
-        example = re.search(r"```console\n(.*?)```", (harness.SOURCE / "docs/admin" / page).read_text(), re.S)[1]
+        text = (harness.SOURCE / "docs/admin" / page).read_text().split("### What stays separate\n")[-1]
+        example = re.search(r"```console\n(.*?)```", text, re.S)[1]
         for command, output in re.findall(r"\$ (.*)\n(.*\n)", example):
             assert cluster.alice.shell(command).stdout == output.replace("gpu03", cluster.nodes[2].name)
 

@@ -1,6 +1,7 @@
 command = static_library('command',
   'cluster.c',
   'date_range.c',
+  'id_prefix.c',
   'interrupt.c',
   'job_filter.c',
   'job_ids.c',

@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/paths.h"
+#include "client/command/id_prefix.h"
 #include "client/command/short_help.h"
 #include "client/command/cluster.h"
 #include "client/command/interrupt.h"
@@ -324,7 +325,8 @@ static int run_job(struct session *s, struct job_spec *spec)
         return status;
     submission_warn_no_gpu(spec, job.id);
     if (is_resumable(spec))
-        subcommand_note("to return after a hangup: divvy attach --resume %" PRIu64, job.id);
+        subcommand_note("to return after a hangup: divvy attach --resume %s%" PRIu64, id_prefix(""),
+                        job.id);
     do {
         interrupt_catch();
         status = wait_for_start(s, c, job.id, &v);

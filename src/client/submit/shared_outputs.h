@@ -29,4 +29,10 @@ bool shared_outputs_concern(struct shared_outputs *o, const struct job_spec *s, 
 char *shared_outputs_note(const struct shared_outputs *o, const char *remedy);
 void shared_outputs_done(struct shared_outputs *o);
 
+/*
+ * Makes a job from another host append to a file that is named after its ID, because a job of
+ * another server can have the same ID. Says so unless `quiet`.
+ */
+void shared_outputs_keep_across_servers(struct job_spec *spec, bool quiet);
+
 #endif

@@ -10,6 +10,7 @@
 #include "base/macros.h"
 #include "base/parse/shell_quote.h"
 #include "base/strv.h"
+#include "client/command/id_prefix.h"
 #include "client/command/cluster.h"
 #include "host/snapshot/create.h"
 
@@ -189,6 +190,13 @@ static void print_location(const struct job_snapshot *s)
                     SNAPSHOT_FILE_MIB_MAX, large, s->project.large > 1 ? " and others" : "");
 }
 
+/* The user will remove the snapshot on their own host, whose queue does not have this job. */
+static int record_server(const struct job_snapshot *s, struct err *e)
+{
+    auto_free char *path = text_fmt("%s/servers/%s", s->dir, id_prefix_server());
+    return file_mkdirs(path, 0700, e);
+}
+
 static int create(struct job_snapshot *s, const char *cwd, struct err *e)
 {
     int r = -EAGAIN;
@@ -198,6 +206,8 @@ static int create(struct job_snapshot *s, const char *cwd, struct err *e)
         if (r == 0)
             r = snapshot_create(&s->project, &s->dir, e);
     }
+    if (r >= 0 && id_prefix_server() && record_server(s, e) < 0)
+        return e->code;
     if (r < 0)
         return err_wrap(e, r, "--snapshot");
     print_location(s);

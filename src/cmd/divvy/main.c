@@ -9,7 +9,9 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "cmd/divvy/remote_hosts.h"
+#include "cmd/divvy/remote/job_request.h"
+#include "cmd/divvy/remote/receive_job.h"
+#include "cmd/divvy/remote/route.h"
 #include "base/parse/shell_quote.h"
 #include "base/parse/string_table.h"
 #include "client/submit/command_check.h"
@@ -62,7 +64,7 @@ static void add_subcommands(struct text *t, bool all)
     text_add(t, "divvy shares the GPUs of this server among users and jobs.\n"
                 "  divvy [--root DIR] SUBCOMMAND [OPTIONS]\n");
     if (all)
-        text_add(t, "  divvy --host SERVER,... gpus|queue|top [OPTIONS]\n");
+        text_add(t, "  divvy --host all|SERVER,... SUBCOMMAND [OPTIONS]\n");
     for (int group = 0; group < SUBCOMMAND_GROUPS; group++)
         add_group(t, (enum subcommand_group)group, all);
     text_add(t, "\nExamples:\n"
@@ -173,17 +175,16 @@ static int dispatch(struct session *s, int argc, char **argv)
     session_select_wording(s);
     if (strcmp(word, "--root") == 0 || strcmp(word, "--host") == 0)
         return subcommand_usage_error(s, "%s needs a value", word);
+    if (strcmp(word, JOB_REQUEST_OPTION) == 0)
+        return receive_job(s, argc - at, argv + at);
     if (word[0] == '-')
         return subcommand_usage_error(
             s, "there is no option '%.32s' before the subcommand; see 'divvy help'", word);
     subcommand_fn run = subcommand_find(word);
-    if (s->hosts && run != subcommand_help && run != subcommand_version &&
-        run != subcommand_slurm && run != subcommand_top)
-        return hosts_run(s, argc - at, argv + at);
     if (!run)
         return unknown_subcommand(s, argv + at, (size_t)(argc - at));
     char *alone[] = { argv[0], NULL };
-    int status = at < argc ? run(s, argc - at, argv + at) : run(s, 1, alone);
+    int status = at < argc ? route_subcommand(s, run, argc - at, argv + at) : run(s, 1, alone);
     return at < argc ? status : STATUS_USAGE; /* no subcommand: print the help, but fail */
 }
 

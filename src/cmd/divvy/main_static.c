@@ -13,6 +13,7 @@
 
 #include "base/macros.h"
 #include "client/command/libexec.h"
+#include "cmd/divvy/remote/server_ids.h"
 #include "config/cluster_key.h"
 
 static const struct {
@@ -48,7 +49,8 @@ int main(int argc, char **argv)
                          .read_cluster_key = read_cluster_key,
                          .argv = argv };
     int at = session_parse_global_options(&s, argc, argv);
-    bool ours = at < argc && !s.hosts && !session_is_mig_parted(argc, argv);
+    bool may_be_remote = s.hosts || server_ids_may_occur(argv + at);
+    bool ours = at < argc && !may_be_remote && !session_is_mig_parted(argc, argv);
     subcommand_fn run = ours ? find(argv[at]) : NULL;
     int status;
     (void)signal(SIGPIPE, SIG_IGN); /* cannot fail */

@@ -84,7 +84,10 @@ static int wait_for_exit(const struct session *s, struct user_site *site, struct
 static int serve_user(const struct session *s, const struct web_options *o, const char *host,
                       int signals, struct err *e)
 {
-    struct user_site user = { .root = s->root, .host = host, .cluster = cluster_view_applies(s) };
+    struct user_site user = { .root = s->root,
+                              .host = host,
+                              .servers = s->hosts,
+                              .cluster = s->hosts || cluster_view_applies(s) };
     struct http_site site = { .hosts = { .names = o->hosts, .count = o->host_count },
                               .files = o->files,
                               .index = user.cluster ? "cluster.html" : "index.html",
@@ -186,6 +189,11 @@ int main(int argc, char **argv)
     struct web_options options;
     struct err e = ERR_INIT;
     char host[256] = "";
+    if (argc > 1 && text_starts(argv[1], "--host=")) {
+        s.hosts = text_dup(argv[1] + strlen("--host="));
+        argv[1] = argv[0];
+        argc--, argv++;
+    }
     web_options_parse(&s, argc, argv, &options);
     json_object_seed(0);                      /* not thread-safe later */
     (void)gethostname(host, sizeof host - 1); /* stays empty on failure */

@@ -118,16 +118,26 @@ static int get_cluster(const struct user_site *site, const char *subcommand, str
     auto_free char *divvy = installation_path(INSTALLED_LIBEXEC, "divvy-all"),
                    *root = client_root(site->root);
     char *argv[] = { divvy, (char *)"--root", root, (char *)subcommand, (char *)"--json", NULL };
+    char *of_servers[] = { divvy,
+                           (char *)"--host",
+                           (char *)site->servers,
+                           (char *)subcommand,
+                           (char *)"--json",
+                           site->root ? (char *)"--root" : NULL,
+                           root,
+                           NULL };
     auto_close int out = memfd_create("out", MFD_CLOEXEC);
-    const struct subprocess run = {
-        .argv = argv, .limit_us = CLOCK_MINUTE, .keep_bytes = 512, .stdout_fd = &out
-    };
+    const struct subprocess run = { .argv = site->servers ? of_servers : argv,
+                                    .limit_us = CLOCK_MINUTE,
+                                    .keep_bytes = 512,
+                                    .stdout_fd = &out };
     if (out < 0)
         return err_sys(e, "cannot create a file in memory");
     if (subprocess_run(&run, &end, e) < 0)
         return e->code;
     auto_free char *path = text_fmt("/proc/self/fd/%d", out); /* json_loadfd reads byte by byte */
-    json_t *json = end.status == 0 ? json_load_file(path, 0, NULL) : NULL;
+    /* A server that fails is part of the answer. */
+    json_t *json = end.status == 0 || site->servers ? json_load_file(path, 0, NULL) : NULL;
     if (!json)
         return err_set(e, -EIO, "%.*s", (int)strcspn(end.output, "\n"), end.output);
     http_reply_json(c, json);

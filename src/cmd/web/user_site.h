@@ -16,10 +16,11 @@
 #include "cmd/web/login.h"
 
 struct user_site {
-    const char *root; /* of the Divvy instance; may be NULL */
-    const char *host; /* this machine's name */
-    unsigned port;    /* on 127.0.0.1; 0: a Unix socket */
-    bool cluster;     /* on the login node of a Slurm cluster, which has no divvyd */
+    const char *root;    /* of the Divvy instance; may be NULL */
+    const char *host;    /* this machine's name */
+    unsigned port;       /* on 127.0.0.1; 0: a Unix socket */
+    const char *servers; /* of --host, or NULL */
+    bool cluster; /* with `servers`, or on the login node of a Slurm cluster: no divvyd is used */
     struct login login;
 };
 

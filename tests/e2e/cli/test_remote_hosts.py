@@ -65,19 +65,16 @@ def test_json_is_one_object_by_host(divvy, servers):
 
 @pytest.mark.slow
 def test_no_word_means_anything_to_the_shell_there(divvy, servers):
-    words = ["a b", "$(touch made)", "`touch made`", "x;touch made", "~", "*", "=ls", "a&b|c>d", "#"]
+    words = ["a b", "$(touch made)", "`touch made`", "x;touch made", "~", "*", "=ls", "a&b|c>d", "#", "it's", "a\\b", "a!b"]
     for word in words:
         done = ask(divvy, servers, "--host", "gpu01", "queue", f"--account={word}", "--json", check=False)
         there = divvy.run("queue", f"--account={word}", "--json", check=False)
         assert done.returncode == there.returncode, word
     assert not list(divvy.root.parent.rglob("made"))
-    for word in ("it's", "a\\b", "a!b", "a\nb"):
-        done = ask(divvy, servers, "--host", "gpu01", "queue", f"--account={word}", check=False)
-        assert done.returncode == 2 and "not safe in every remote shell" in " ".join(done.stderr.split())
 
 
 @pytest.mark.parametrize("words, told", [
-    (("--host", "gpu01", "cancel", "1"), "--host works with gpus, queue and top; for more, log in: ssh gpu01"),
+    (("--host", "gpu01", "reload"), "for reload, log in to the server"),
     (("--host", "-oProxyCommand=x", "gpus"), "is not a server"),
     (("--host", "gpu01,,gpu02", "gpus"), "is not a server"),
     (("--host",), "--host needs a value"),

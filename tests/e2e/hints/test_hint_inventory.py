@@ -9,7 +9,7 @@ from suggested_commands import commands_in, pattern, suggested
 
 # Commands that need more than a session has, by their beginning, and the test that runs them.
 ELSEWHERE = {
-    "divvy --host": "cli/test_remote_hosts.py",
+    "divvy --host": "cli/test_several_servers.py",
     "divvy attach --resume": "jobs/test_resume.py",
     "divvy bench": "sharing/test_bench.py",
     "divvy change % --account": "scheduling/test_bookings.py",
@@ -32,10 +32,13 @@ ELSEWHERE = {
 # Text that is not meant to be typed as it stands, and the files that have it.
 NOT_SUGGESTED = {
     "-E docker": "container.c",
+    'divvy "$@" queue --mine ...': "create.c",
+    'divvy "$@" show | grep -qF "/${PWD##*/}/tree" ...': "create.c",
+    "divvy >/dev/null || { echo '%' >&2 ...": "hosts.c",
     "divvy advise --jobs": "advice_text.c",
     "divvy change modify ...": "submit.c",
     "divvy command line ...": "complete.c",
-    "divvy failed ...": "remote_hosts.c",
+    "divvy failed ...": "ssh.c",
     "divvy gpus --json --root": "slurm_cluster.c",
     "divvy health clear": "health.c",
     "divvy layout apply": "layout_standalone.c released_texts.c",  # the second is a released reason

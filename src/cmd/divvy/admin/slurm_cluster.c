@@ -8,7 +8,7 @@
 #include "base/paths.h"
 #include "cmd/divvy/admin/slurm.h"
 #include "cmd/divvy/admin/slurm_accounts.h"
-#include "cmd/divvy/remote_hosts.h"
+#include "cmd/divvy/remote/hosts.h"
 #include "slurm/conf/new_cluster.h"
 
 /* An ordinary user's PATH lacks slurmd. */
@@ -17,7 +17,7 @@
 /* What the servers report, in the order of --host. */
 struct survey {
     char **hardware;
-    struct slurm_new_node nodes[HOSTS_MAX];
+    struct slurm_new_node nodes[SERVERS_MAX];
     size_t count;
     uint32_t release;
     struct divvyd_config config; /* of the first */

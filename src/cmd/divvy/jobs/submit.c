@@ -6,6 +6,7 @@
 #include "cmd/divvy/jobs/submit_list.h"
 #include "cmd/divvy/jobs/submit_when.h"
 #include "cmd/divvy/jobs/wait.h"
+#include "client/command/id_prefix.h"
 #include "client/command/short_help.h"
 #include "client/submit/change_options.h"
 #include "client/command/job_ids.h"
@@ -159,6 +160,7 @@ static json_t *submitted_to_json(const struct client_submitted *job)
 {
     json_t *j = json_object();
     json_put_u64(j, "id", job->id);
+    id_prefix_put_host(j);
     json_put_text(j, "note", job->note);
     json_put(j, "cards", job->gpus ? json_incref(job->gpus) : json_array());
     return j;
@@ -174,9 +176,9 @@ static int print_submitted(const struct session *s, struct client *client,
         return subcommand_print_json(j);
     }
     if (c->quiet || !s->screen.tty) {
-        text_addf(&t, "%" PRIu64 "\n", job->id);
+        text_addf(&t, "%s%" PRIu64 "\n", id_prefix(""), job->id);
     } else {
-        text_addf(&t, "#%" PRIu64 " %s asks for ", job->id, spec->name);
+        text_addf(&t, "%s%" PRIu64 " %s asks for ", id_prefix("#"), job->id, spec->name);
         format_request(&t, &spec->request, WORDING_STANDARD);
         if (slurm_command_nodes(spec) > 1)
             text_addf(&t, " on each of %u nodes", slurm_command_nodes(spec));
@@ -261,7 +263,7 @@ static int submit_copy(const struct session *s, struct client *c, const struct s
         auto_json json_t *j = submitted_to_json(&job);
         status = subcommand_print_json(j);
     } else {
-        text_addf(&t, "%" PRIu64 "\n", job.id);
+        text_addf(&t, "%s%" PRIu64 "\n", id_prefix(""), job.id);
         status = subcommand_print(&t);
     }
     return status == STATUS_OK && call->wait ? wait_for_end(s, c, job.id, false) : status;

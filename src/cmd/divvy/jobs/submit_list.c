@@ -9,6 +9,7 @@
 #include "base/strv.h"
 #include "base/parse/text_file.h"
 #include "cmd/divvy/jobs/submit_list_warnings.h"
+#include "client/command/id_prefix.h"
 #include "client/command/job_ids.h"
 #include "client/submit/shared_outputs.h"
 #include "config/script_directives.h"
@@ -250,12 +251,13 @@ static int print_accepted(const struct session *s, const struct accepted *jobs)
     if (s->json) {
         auto_json json_t *j = json_object();
         json_put(j, "ids", json_incref(jobs->ids));
+        id_prefix_put_host(j);
         json_put(j, "notes", json_incref(jobs->notes));
         json_put(j, "cards", json_incref(jobs->gpus));
         return subcommand_print_json(j);
     }
     json_array_foreach(jobs->ids, i, id)
-        text_addf(&t, "%" JSON_INTEGER_FORMAT "\n", json_integer_value(id));
+        text_addf(&t, "%s%" JSON_INTEGER_FORMAT "\n", id_prefix(""), json_integer_value(id));
     return subcommand_print(&t);
 }
 
@@ -385,4 +387,31 @@ int batch_submit(const struct session *s, const char *file, const struct submiss
     int status = send_file(s, &b);
     shared_outputs_done(&b.outputs);
     return status;
+}
+
+int batch_for_each(const struct session *s, const char *file, const struct submission *all,
+                   int (*fn)(const struct job_spec *spec, void *arg, struct err *e), void *arg,
+                   struct err *e)
+{
+    auto_free char *text = NULL;
+    size_t len = 0;
+    unsigned line = 0;
+    if (text_file_read(AT_FDCWD, file, BATCH_BYTES_MAX, &text, &len, e) < 0)
+        return e->code;
+    struct batch b = { .session = s,
+                       .all = all,
+                       .name = file,
+                       .text = text,
+                       .end = text + len,
+                       .line = 1,
+                       .checked = true };
+    for (size_t i = 0; i < BATCH_VISITED_MAX; i++) {
+        AUTO(job_spec) struct job_spec spec = { .name = NULL };
+        int r = next_job(&b, &spec, &line, e);
+        if (r <= 0)
+            return r;
+        if (fn(&spec, arg, e) < 0)
+            return err_wrap(e, e->code, "%s:%u", file, line);
+    }
+    return 0;
 }

@@ -29,4 +29,11 @@ int batch_submit(const struct session *s, const char *file, const struct submiss
 int batch_resubmit(const struct session *s, struct client *c, const struct job_view *member,
                    bool failed, json_t *change, uint64_t *ret_batch_id);
 
+#define BATCH_VISITED_MAX 5000u
+
+/* Calls `fn` for the first BATCH_VISITED_MAX jobs of `file`, until it fails. Submits nothing. */
+int batch_for_each(const struct session *s, const char *file, const struct submission *all,
+                   int (*fn)(const struct job_spec *spec, void *arg, struct err *e), void *arg,
+                   struct err *e);
+
 #endif

@@ -3,6 +3,7 @@
 #include "base/parse/json_fields.h"
 #include "base/parse/shell_quote.h"
 #include "base/strv.h"
+#include "client/command/id_prefix.h"
 #include "core/job/job_array.h"
 #include "core/job/job_params.h"
 #include "core/messages/reason.h"
@@ -124,6 +125,7 @@ static int print_answer(const struct session *s, const struct job_spec *spec, js
         json_put(estimate, "array_tasks", json_array());
     for (size_t i = 0; i < tasks.count; i++)
         json_add(json_object_get(estimate, "array_tasks"), task_to_json(spec, tasks.indices[i]));
+    id_prefix_put_host(estimate);
     return subcommand_print_json(estimate);
 }
 

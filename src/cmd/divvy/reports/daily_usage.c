@@ -70,6 +70,11 @@ static int print(const struct session *s, const json_t *usage, enum ledger_by by
     return subcommand_print(csv ? &o.csv : &out);
 }
 
+int usage_print_days(const struct session *s, json_t *usage, enum ledger_by by, bool csv)
+{
+    return s->json ? subcommand_print_json(usage) : print(s, usage, by, csv);
+}
+
 int usage_print_daily(const struct session *s, struct client *c, const struct ledger *query,
                       bool csv)
 {
@@ -82,5 +87,5 @@ int usage_print_daily(const struct session *s, struct client *c, const struct le
         status = subcommand_check_names(s, c, query->user, query->account);
     if (status != STATUS_OK)
         return status;
-    return s->json ? subcommand_print_json(usage) : print(s, usage, query->by, csv);
+    return usage_print_days(s, usage, query->by, csv);
 }

@@ -7,5 +7,7 @@
 /* Prints a line for each day and group with usage. Returns an exit status. */
 int usage_print_daily(const struct session *s, struct client *c, const struct ledger *query,
                       bool csv);
+/* The same for a response that the caller has. */
+int usage_print_days(const struct session *s, json_t *usage, enum ledger_by by, bool csv);
 
 #endif

@@ -6,6 +6,7 @@
 #include "client/command/date_range.h"
 #include "client/render/table.h"
 #include "client/command/option_rows.h"
+#include "cmd/divvy/remote/usage_sum.h"
 #include "cmd/divvy/reports/daily_usage.h"
 
 #define HOUR_US 3.6e9
@@ -183,6 +184,29 @@ static int print(struct session *s, const struct usage_call *c)
     return subcommand_print(&t);
 }
 
+static int print_sum(struct session *s, const struct usage_call *call, json_t *usage)
+{
+    struct usage_call sum = { .ledger = LEDGER_INIT, .csv = call->csv };
+    struct err e = ERR_INIT;
+    if (call->ledger.daily)
+        return usage_print_days(s, usage, call->ledger.by, call->csv);
+    if (ledger_from_json(usage, &sum.ledger, &e) < 0)
+        return subcommand_fail(s, &e);
+    sum.ledger.waits = call->ledger.waits;
+    ledger_sort(&sum.ledger);
+    int status = print(s, &sum);
+    ledger_done(&sum.ledger);
+    return status;
+}
+
+static int print_servers(struct session *s, const struct usage_call *call)
+{
+    auto_json json_t *usage = NULL;
+    int status = usage_sum(s, &call->ledger, &usage);
+    int printed = usage ? print_sum(s, call, usage) : STATUS_OK;
+    return status ? status : printed;
+}
+
 int subcommand_usage(struct session *s, int argc, char **argv)
 {
     struct usage_call call = { .ledger = LEDGER_INIT };
@@ -215,6 +239,8 @@ int subcommand_usage(struct session *s, int argc, char **argv)
         return subcommand_usage_error(s, "--to is before --from");
     call.ledger.from_day = call.period.from_day;
     call.ledger.to_day = call.period.to_day;
+    if (s->hosts)
+        return print_servers(s, &call);
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;

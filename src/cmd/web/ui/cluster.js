@@ -1,4 +1,4 @@
-// The page on the login node of a Slurm cluster: the GPUs of all nodes, and the queue. It is read-only.
+// The page of a Slurm cluster, or of the servers of --host: the GPUs of all nodes, and the queue. It is read-only.
 import { call, logIn } from './api.js';
 import { byId, h, patch } from './dom.js';
 import { jobLabel, request, time } from './format.js';
@@ -24,9 +24,23 @@ function nodeSection(name, node) {
   ];
 }
 
-/** @param {Job} job */
+/** @typedef {Job & { server?: string }} ClusterJob */
+
+/**
+ * Separate servers each have a list.
+ * @param {JobList | Record<string, Partial<JobList>>} queue
+ * @returns {ClusterJob[]}
+ */
+function allJobs(queue) {
+  if (Array.isArray(queue.jobs)) return queue.jobs;
+  const lists = Object.entries(/** @type {Record<string, Partial<JobList>>} */ (queue));
+  const jobs = lists.flatMap(([server, list]) => (list.jobs ?? []).map((job) => ({ ...job, server, nodes: server })));
+  return jobs.sort((a, b) => Number(a.state === 'pending') - Number(b.state === 'pending'));
+}
+
+/** @param {ClusterJob} job */
 const jobRow = (job) => [
-  [h('span.muted', jobLabel(job)), ' ', job.name],
+  [h('span.muted', job.server ? `${job.server}:${jobLabel(job).replace('#', '')}` : jobLabel(job)), ' ', job.name],
   job.user,
   stateBadge(job),
   request(job),
@@ -40,7 +54,8 @@ async function refresh() {
   await logIn();
   if (performance.now() - refreshed < EVERY_MS) return;
   /** @type {[Record<string, ClusterNode>, JobList]} */
-  const [nodes, { jobs }] = await Promise.all([read('gpus'), read('queue')]);
+  const [nodes, queue] = await Promise.all([read('gpus'), read('queue')]);
+  const jobs = allJobs(queue);
   refreshed = performance.now();
   const columns = ['job.title', 'user', 'state.tight', 'request.wide.tight', 'where.wide'];
   patch(byId('view'), [

@@ -1,0 +1,118 @@
+#include "cmd/divvy/remote/server_ids.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <string.h>
+
+#include "base/parse/string_table.h"
+
+#define DIGITS "0123456789"
+#define SPACES " \r\n"
+
+bool server_ids_accepted_by(const char *subcommand)
+{
+    static const char *const names[] = { "show",   "why",  "logs",    "wait",    "cancel", "attach",
+                                         "change", "hold", "release", "requeue", "signal" };
+    return STRING_TABLE_FIND(subcommand, names) >= 0;
+}
+
+size_t server_id_name_length(const char *word)
+{
+    /* The indices of tasks may have a colon too, as in 41_[1-9:2]. */
+    const char *indices = strstr(word, "_[");
+    const char *colon = memrchr(word, ':', indices ? (size_t)(indices - word) : strlen(word));
+    if (!colon || !isdigit((unsigned char)colon[1]))
+        return 0;
+    size_t len = (size_t)(colon - word);
+    return strspn(word, DIGITS "#_+-:") >= len ? 0 : len;
+}
+
+/* Times and plain dependencies are common in scripts, and should stay in the static program. */
+static bool may_end_name(const char *word, const char *colon)
+{
+    static const char *const kinds[] = { "after", "afterok", "afternotok", "afterany",
+                                         "aftercorr" };
+    const char *begin = colon;
+    while (begin > word && !strchr(":,?=", begin[-1]))
+        begin--;
+    auto_free char *name = text_fmt("%.*s", (int)(colon - begin), begin);
+    return isdigit((unsigned char)colon[1]) && !text_is_digits(name) &&
+           STRING_TABLE_FIND(name, kinds) < 0;
+}
+
+bool server_ids_may_occur(char *const *words)
+{
+    bool takes_ids = *words && server_ids_accepted_by(*words);
+    for (; *words; words++) {
+        if (!takes_ids && text_same(*words, "--"))
+            return false;
+        for (const char *colon = strchr(*words, ':'); colon; colon = strchr(colon + 1, ':'))
+            if (may_end_name(*words, colon))
+                return true;
+    }
+    return false;
+}
+
+static int strip_name(char *id, size_t len, struct server_list *servers, struct err *e)
+{
+    auto_free char *name = text_fmt("%.*s", (int)len, id);
+    memmove(id, id + len + 1, strlen(id + len));
+    return server_list_add(servers, name, e);
+}
+
+int server_id_strip(char *id, struct server_list *servers, struct err *e)
+{
+    size_t len = server_id_name_length(id);
+    return len ? strip_name(id, len, servers, e) : 1;
+}
+
+int server_ids_strip_dependency(char *dependency, struct server_list *servers, struct err *e)
+{
+    int unnamed = 0;
+    for (char *id = strchr(dependency, ':'); id; id = strchr(id, ':')) {
+        size_t len = strcspn(++id, ":,?");
+        if (id[len] != ':' || strspn(id, DIGITS "#_+") >= len)
+            unnamed++;
+        else if (strip_name(id, len, servers, e) < 0)
+            return -EINVAL;
+    }
+    return unnamed;
+}
+
+static const char *next_word(const char *p)
+{
+    p += strcspn(p, SPACES);
+    return p + strspn(p, SPACES);
+}
+
+/* The job ID of a suggested command, which may be wrapped over lines. NULL: it has none. */
+static const char *hinted_id(const char *command)
+{
+    const char *word = next_word(command);
+    auto_free char *subcommand = text_fmt("%.*s", (int)strcspn(word, SPACES), word);
+    word = next_word(word);
+    if (!server_ids_accepted_by(subcommand) && !text_starts(word, "--again"))
+        return NULL;
+    static const char *const before_id[] = { "--again", "--sweep", "--resume", "--follow", "-f" };
+    auto_free char *option = text_fmt("%.*s", (int)strcspn(word, SPACES), word);
+    if (STRING_TABLE_FIND(option, before_id) >= 0)
+        word = next_word(word);
+    auto_free char *id = text_fmt("%.*s", (int)strcspn(word, SPACES), word);
+    return isdigit((unsigned char)id[0]) && !server_id_name_length(id) ? word : NULL;
+}
+
+void server_ids_qualify_hints(struct text *t, const char *server)
+{
+    if (text_same(server, SERVER_LOCAL))
+        return;
+    auto_free char *all = text_take(t);
+    const char *copied = all;
+    for (const char *p = strstr(all, "divvy"); p; p = strstr(p + 1, "divvy")) {
+        const char *id = isspace((unsigned char)p[strlen("divvy")]) ? hinted_id(p) : NULL;
+        if (!id)
+            continue;
+        text_addf(t, "%.*s%s:", (int)(id - copied), copied, server);
+        copied = id;
+    }
+    text_add(t, copied);
+}

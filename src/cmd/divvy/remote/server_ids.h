@@ -1,0 +1,28 @@
+/*
+ * server_ids.h - job IDs that name their server, such as gpu02:41 and gpu02:41_[3-9].
+ *
+ * Only the command that the user types knows them. It removes the name before a server sees an ID.
+ */
+#ifndef DIVVY_CMD_DIVVY_REMOTE_SERVER_IDS_H
+#define DIVVY_CMD_DIVVY_REMOTE_SERVER_IDS_H
+
+#include "cmd/divvy/remote/server_list.h"
+
+/* True for the subcommands whose arguments are job IDs. */
+bool server_ids_accepted_by(const char *subcommand);
+/* The length of "gpu02" in "gpu02:41", or 0 if `word` is no such ID. */
+size_t server_id_name_length(const char *word);
+/* False if the subcommand words[0] is certain to have no such ID. It does not parse options. */
+bool server_ids_may_occur(char *const *words);
+
+/*
+ * These remove the names in place, from an ID or from the value of --dependency, and add them to
+ * `servers`. They return the number of IDs that had none, or -EINVAL.
+ */
+int server_id_strip(char *id, struct server_list *servers, struct err *e);
+int server_ids_strip_dependency(char *dependency, struct server_list *servers, struct err *e);
+
+/* Adds the name to the IDs in commands that a server suggests, which here would mean other jobs. */
+void server_ids_qualify_hints(struct text *t, const char *server);
+
+#endif
