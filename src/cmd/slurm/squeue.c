@@ -13,9 +13,10 @@
 #include "slurm/format/job_values.h"
 
 #define DEFAULT_FORMAT "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R"
+#define STATE_FORMAT "%.18i %.2t"
 #define LONG "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R"
 
-enum { ME = 0x100, HELP, START, JSON };
+enum { ME = 0x100, HELP, START, JSON, ONLY_STATE };
 
 static const struct option options[] = {
     { "noheader", no_argument, NULL, 'h' },
@@ -52,6 +53,7 @@ static const struct option options[] = {
     { "hide", no_argument, NULL, 'v' },
     { "local", no_argument, NULL, 'v' },
     { "noconvert", no_argument, NULL, 'v' },
+    { "only-job-state", no_argument, NULL, ONLY_STATE },
     { "priority", no_argument, NULL, 'v' },
     { "sibling", no_argument, NULL, 'v' },
     { "version", no_argument, NULL, 'V' },
@@ -133,6 +135,9 @@ static int take(struct call *c, int key, int index)
         return 0;
     case JSON:
         c->json = true;
+        return 0;
+    case ONLY_STATE:
+        c->format = c->format ? c->format : STATE_FORMAT;
         return 0;
     case 'a':
     case 'v':

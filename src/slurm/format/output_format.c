@@ -1,5 +1,6 @@
 #include "slurm/format/output_format.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -89,6 +90,18 @@ static void add_all(struct slurm_format *ret, const struct slurm_field *fields)
                           .field = f, .width = (unsigned)abs(f->width), .right = f->width > 0 });
 }
 
+/* Reads what follows a field's mark. Only sacct keeps the default width if none is given. */
+static void read_layout(const char **p, char mark, struct slurm_cell *c)
+{
+    bool accounting = mark == '%';
+    char side = **p;
+    *p += side == '.' || (side == '-' && (accounting || isdigit((unsigned char)(*p)[1])));
+    c->right = accounting ? side != '-' : side == '.';
+    unsigned width = read_width(p);
+    if (width || !accounting)
+        c->width = width;
+}
+
 void slurm_format_parse_names(const char *p, char mark, const struct slurm_field *fields,
                               struct slurm_format *ret, struct text *unknown)
 {
@@ -108,18 +121,21 @@ void slurm_format_parse_names(const char *p, char mark, const struct slurm_field
             c.right = field->width > 0;
         }
         p += len;
+        const char *suffix = NULL;
         if (*p == mark) {
-            char side = p[1];
-            p += 1 + (side == '.' || side == '-');
-            c.right = mark == '%' ? side != '-' : side == '.';
-            unsigned width = read_width(&p);
-            c.width = width ? width : c.width;
+            p++;
+            read_layout(&p, mark, &c);
+            suffix = mark == ':' ? p : NULL;
         }
         p += strcspn(p, ",");
-        if (field)
-            add_cell(ret, &c);
-        else
+        if (!field) {
             add_unknown(unknown, name, len);
+            continue;
+        }
+        c.before = take_ptr(ret->end); /* the previous field's suffix */
+        add_cell(ret, &c);
+        if (suffix)
+            ret->end = text_fmt("%.*s", (int)(p - suffix), suffix);
     }
 }
 

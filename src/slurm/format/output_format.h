@@ -4,7 +4,7 @@
  * Each command has a table of fields. A format selects fields and gives their widths:
  *
  *     "%.18i %.9P %j|%T"          slurm_format_parse_letters    squeue -o, sinfo -o
- *     "JobID,State:12"            slurm_format_parse_names ':'  squeue -O, sinfo -O
+ *     "JobID:|,State:12,Name"     slurm_format_parse_names ':'  squeue -O, sinfo -O
  *     "JobID,State%20,User%-9"    slurm_format_parse_names '%'  sacct -o
  *
  *     AUTO(slurm_format) struct slurm_format f = SLURM_FORMAT_INIT;
