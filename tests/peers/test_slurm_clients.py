@@ -78,6 +78,7 @@ class Train:
     def checkpoint(self): return submitit.helpers.DelayedSubmission(self)
     def __call__(self):
         first = self.steps
+        print("attempt from step", first, flush=True)
         while self.steps < 40:
             self.steps += 1
             pathlib.Path("steps").write_text(str(self.steps))
@@ -90,9 +91,27 @@ job = ex.submit(Train())
 while not pathlib.Path("steps").exists() or int(pathlib.Path("steps").read_text() or 0) < 5: time.sleep(0.1)
 job._interrupt(timeout=True)
 first, last, number = job.result()
-print(5 <= first < 40, last, number == job.job_id)
+print(5 <= first < 40, last, number == job.job_id, job.stdout().count("attempt from step"))
 """)
-    assert said.split()[-3:] == ["True", "40", "True"]
+    assert said.split()[-4:] == ["True", "40", "True", "2"]
+
+
+@pytest.mark.parametrize("client", ["server", "personal"], indirect=True)
+def test_submitit_sets_up_distributed_pytorch(client):
+    said = client("python3", text="""
+import os
+import submitit
+
+def rank():
+    submitit.helpers.TorchDistributedEnvironment().export()
+    return [os.environ[name] for name in ("RANK", "WORLD_SIZE", "MASTER_ADDR", "MASTER_PORT")]
+
+ex = submitit.AutoExecutor(folder="runs/%j")
+ex.update_parameters(timeout_min=3, gpus_per_node=2, tasks_per_node=2)
+first, second = ex.submit(rank).results()
+print(first[0], second[0], first[1], first[1:] == second[1:])
+""")
+    assert said.split() == ["0", "1", "2", "True"]
 
 
 def test_lightning_saves_and_goes_on(client, box):

@@ -79,6 +79,7 @@ srun -n 1 -o s-%j-%t-%n-%N-%u-%s-%J-%%-%3t.step echo hi
 }
 # Of Slurm's own daemons, its network and its topology.
 THEIRS_ALONE = "CONF|CLUSTER|ALIASES|PRIO|TASK_PID|TOPOLOGY|DISTRIBUTION|PACK_GROUP|_PORT|UMASK"
+NEWER = "JOB_(START|END)_TIME"  # than 22.05; see test_current.py
 UNTIL = "for i in $(seq 600); do %s && break; sleep .1; done"
 STORY = r"""
 sbatch --wait -J fine --wrap true
@@ -99,6 +100,7 @@ squeue -r | sort
 squeue --me -h -o '%%i|%%j|%%u|%%T|%%l|%%D|%%R|%%P|%%C|%%b|%%r|%%t|%%Z|%%m|%%A' | sort
 squeue -O JobID,Name,UserName,State,TimeLimit,NumNodes,ReasonList,tres-per-node | sort
 squeue -h -O 'JobArrayID:12,State:12,Reason:20,NodeList' | sort
+squeue -O 'JobID:|,Name:.9;,State:' | sort
 squeue -h -j 999
 squeue -u nobody9
 scontrol show job 8 | grep -vE 'Priority=|TRES='
@@ -139,7 +141,7 @@ echo 'echo hi' >noshebang; sbatch noshebang
 squeue -t nosuch
 sacct -o nosuch
 sacct -nu root -o Account%%256 '|' tail -1
-""" % {"alone": THEIRS_ALONE, "running": UNTIL % "squeue -h -t R | grep -q train",
+""" % {"alone": f"{THEIRS_ALONE}|{NEWER}", "running": UNTIL % "squeue -h -t R | grep -q train",
        "judged": UNTIL % "squeue -h -n wide -o %r | grep -q Resources", "empty": UNTIL % "[ -z \"$(squeue -h)\" ]"}
 LINES = STORY.strip().splitlines()
 

@@ -25,6 +25,9 @@
 #include "host/grant/grant.h"
 #include "host/grant/render_nodes.h"
 
+#define SLURM_UNLIMITED_S                                                                          \
+    (UINT64_C(365) * 24 * 3600) /* when Slurm expects a job without a limit to end */
+
 struct task_allocations {
     struct allocation *list;
     size_t count;
@@ -178,8 +181,19 @@ static void add_slurm_cpu_env(struct daemon *d, const struct jobdir_spec *s, str
                    (s->job.cpu_milli * tasks / s->job.srun_tasks + 999) / 1000);
 }
 
+/* Without a limit, a job of a queue inside a Slurm allocation keeps that allocation's end. */
+static void add_slurm_time_env(const struct job_spec *job, struct jobdir_task *t)
+{
+    uint64_t start_s = (uint64_t)(clock_now().wall_us / CLOCK_SECOND);
+    add_number(t, "SLURM_JOB_START_TIME", start_s);
+    if (job->limit_us)
+        add_number(t, "SLURM_JOB_END_TIME", start_s + (uint64_t)(job->limit_us / CLOCK_SECOND));
+    else if (!environment_find(job->env, "SLURM_JOB_END_TIME"))
+        add_number(t, "SLURM_JOB_END_TIME", start_s + SLURM_UNLIMITED_S);
+}
+
 /*
- * Sets the variables that Slurm 22.05 sets, because programs test for their presence. Variables for
+ * Sets the variables that Slurm sets, because programs test for their presence. Variables for
  * requested options (--ntasks-per-node) are already in the job's environment.
  */
 static void add_slurm_env(struct daemon *d, const struct job *j, const struct jobdir_spec *s,
@@ -218,19 +232,30 @@ static void add_slurm_env(struct daemon *d, const struct job *j, const struct jo
         add_env(t, "SLURM_OPEN_MODE", "a");
     add_slurm_gpu_env(&j->attempt->place, t);
     add_slurm_cpu_env(d, s, t);
+    add_slurm_time_env(&s->job, t);
     if (j->waits && j->waits->array.count)
         add_slurm_array_env(j, t);
 }
 
+/* submitit derives a port from the job ID, and raises an error if MASTER_PORT is already set. */
+static bool is_submitit_job(const struct job_spec *job)
+{
+    return job->script && strstr(job->script, "SUBMITIT_EXECUTOR=slurm");
+}
+
 /* Keeps a MASTER_PORT that the user chose, but not one inherited from the submitting job. */
-static void add_port_env(const struct job *j, const struct jobdir_spec *s, struct jobdir_task *t)
+static void add_port_env(const struct job *j, struct jobdir_spec *s, struct jobdir_task *t)
 {
     const char *chosen = environment_find(s->job.env, "MASTER_PORT");
     const char *before = environment_find(s->job.env, "DIVVY_PORT");
     if (!j->port)
         return;
     add_number(t, "DIVVY_PORT", j->port);
-    if (!chosen || text_same(chosen, before))
+    if (chosen && !text_same(chosen, before))
+        return;
+    if (is_submitit_job(&s->job))
+        environment_remove_prefix(s->job.env, "MASTER_PORT=");
+    else
         add_number(t, "MASTER_PORT", j->port);
 }
 
