@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/macros.h"
+#include "base/parse/shell_quote.h"
 #include "base/strv.h"
 
 #define BLANK " \t"
@@ -121,6 +123,60 @@ char **script_file_argv(const struct job_spec *job, char **ret_warning)
     strv_add(&list, program);
     if (argument)
         strv_add(&list, argument);
+    strv_add(&list, path);
+    for (char **a = job->argv + 1; *a; a++)
+        strv_add(&list, *a);
+    return list;
+}
+
+/* "--login", "-l" or "-el". */
+static bool is_login_option(const char *word)
+{
+    if (text_starts(word, "--"))
+        return text_same(word, "--login");
+    return word[0] == '-' && strchr(word, 'l');
+}
+
+/* True if the first line starts a shell that reads /etc/profile, and accepts -c after that line. */
+static bool names_login_shell(const char *text)
+{
+    auto_free char *line = text_fmt("%.*s", (int)strcspn(text + 2, "\n"), text + 2);
+    bool shell = false, login = false;
+    for (char *rest = line, *word; (word = strsep(&rest, BLANK));) {
+        const char *name = file_base_name(word);
+        if (!shell)
+            shell = text_same(name, "bash") || text_same(name, "sh") || text_same(name, "dash");
+        else if (text_same(word, "--") || text_same(word, "-"))
+            return false;
+        else
+            login |= is_login_option(word);
+    }
+    return login;
+}
+
+/* Such a script would take itself for a library, and do nothing. */
+static bool detects_sourcing(const char *text)
+{
+    static const char *const idioms[] = { "(return",     "( return", "return 2>",
+                                          "return 0 2>", "FUNCNAME", "(caller" };
+    return HAS_ANY(text, idioms);
+}
+
+char **script_login_argv(const struct job_spec *job, const char *path, const char *directory)
+{
+    auto_free char *program = NULL;
+    auto_free char *argument = NULL;
+    if (!parse_shebang(job->script, &program, &argument))
+        return NULL;
+    if (!names_login_shell(job->script) || detects_sourcing(job->script))
+        return NULL;
+    auto_free char *quoted = shell_quoted(directory);
+    auto_free char *command = text_fmt("PATH=%s:$PATH; . \"$0\"", quoted);
+    char **list = NULL;
+    strv_add(&list, program);
+    strv_add(&list, argument);
+    strv_add(&list, "-c");
+    strv_add(&list, command);
     strv_add(&list, path);
     for (char **a = job->argv + 1; *a; a++)
         strv_add(&list, *a);

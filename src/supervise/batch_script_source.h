@@ -34,4 +34,12 @@ enum script_path_need script_classify(const char *text);
  */
 char **script_file_argv(const struct job_spec *job, char **ret_warning);
 
+/*
+ * For a script that begins like "#!/bin/bash -l": returns a command that runs it from `path`, and
+ * puts `directory` first in PATH after the login profile, which replaces PATH on Debian. The shell
+ * sources the script, since a second shell would lack the profile's functions, and Lmod's profile
+ * overwrites BASH_ENV. NULL for other scripts. The caller frees it with strv_free.
+ */
+char **script_login_argv(const struct job_spec *job, const char *path, const char *directory);
+
 #endif

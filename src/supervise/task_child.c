@@ -18,10 +18,12 @@
 #include <sys/syscall.h>
 
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/fds.h"
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/net/unix_socket.h"
+#include "base/strv.h"
 #include "core/job/default_output.h"
 #include "core/job/start/start_retry.h"
 #include "core/sharing/oom_message.h"
@@ -481,13 +483,30 @@ static _Noreturn void run_runtime(struct child c)
     fail_before_exec(&c, code == ENOENT ? 127 : 126, e.text);
 }
 
+/* Executes a Slurm script that has a login shell, so that it finds srun. Otherwise returns. */
+static void run_login_script(const struct child *c, const char *script_path)
+{
+    const char *path = environment_find(c->spec->tasks[c->task].env, "PATH");
+    if (!c->spec->job.srun_tasks || !path)
+        return;
+    /* divvyd puts the directory of the Slurm commands first. */
+    auto_free char *commands = text_fmt("%.*s", (int)strcspn(path, ":"), path);
+    char **argv = script_login_argv(&c->spec->job, script_path, commands);
+    if (argv)
+        (void)execve(argv[0], argv, c->env); /* on failure the caller reports the error */
+    strv_free(argv);
+}
+
 /* Executes the script from its file if needed. Returns if the submitted copy should run. */
 static void run_in_place(const struct child *c)
 {
     char *warning;
     char **argv = script_file_argv(&c->spec->job, &warning);
-    if (argv)
+    if (argv) {
+        size_t interpreter_words = strv_count(argv) - strv_count(c->spec->job.argv);
+        run_login_script(c, argv[interpreter_words]);
         (void)execve(argv[0], argv, c->env); /* on failure the copy runs and reports the error */
+    }
     if (warning)
         (void)dprintf(STDERR_FILENO, "divvy: %s\n", warning);
 }
@@ -506,6 +525,7 @@ static _Noreturn void run_program(const struct child *c)
         (void)snprintf(path, sizeof path, "/proc/self/fd/%d", c->script);
         (void)fcntl(c->script, F_SETFD, 0); /* its interpreter opens it by that path */
         name = path;
+        run_login_script(c, path);
     }
     execvp(name, argv);
     struct err e = ERR_INIT;
