@@ -33,7 +33,7 @@ struct enter_request {
     char *const *argv;
 };
 
-enum relay_mode { RELAY_STREAMS, RELAY_PTY, RELAY_DETACHABLE, RELAY_RESUMED };
+enum relay_mode { RELAY_STREAMS, RELAY_PTY, RELAY_STEP, RELAY_DETACHABLE, RELAY_RESUMED };
 
 struct relay {
     int sock, signals;
@@ -393,7 +393,7 @@ static int relay(int sock, enum relay_mode mode, const struct enter_request *ent
     int code = open_signals(&r, e);
     if (code == 0 && r.pty)
         code = make_raw(&r, e);
-    if (code == 0)
+    if (code == 0 && mode != RELAY_STEP)
         code = enter_request ? send_enter(&r, enter_request, e) : send_hello(&r, e);
     while (code == 0)
         code = poll_once(&r, ret, e);
@@ -410,6 +410,11 @@ int attach_relay(int sock, bool pty, struct job_exit *ret, struct err *e)
 int attach_relay_detachable(int sock, bool resume, struct job_exit *ret, struct err *e)
 {
     return relay(sock, resume ? RELAY_RESUMED : RELAY_DETACHABLE, NULL, ret, e);
+}
+
+int attach_relay_step(int sock, struct job_exit *ret, struct err *e)
+{
+    return relay(sock, RELAY_STEP, NULL, ret, e);
 }
 
 int attach_pass_streams(int sock, const int streams[3], struct err *e)

@@ -79,4 +79,7 @@ char *attach_take_last_note(int sock);
 int attach_enter(int sock, bool pty, unsigned task, const char *term, char *const *argv,
                  struct job_exit *ret, struct err *e);
 
+/* Like attach_relay with a pty, for a process that step_start has started with a terminal. */
+int attach_relay_step(int sock, struct job_exit *ret, struct err *e);
+
 #endif

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
@@ -54,6 +55,15 @@ static void add_strings(struct text *t, const struct step_request *request)
         add_string(t, request->env[i]);
 }
 
+static void request_terminal(struct attach_enter *enter)
+{
+    struct winsize size = { .ws_row = 0 };
+    (void)ioctl(STDIN_FILENO, TIOCGWINSZ, &size); /* zero if unknown */
+    enter->flags |= ATTACH_PTY;
+    enter->rows = size.ws_row;
+    enter->columns = size.ws_col;
+}
+
 static int send_request(int sock, const struct step_request *request, struct err *e)
 {
     AUTO(text) struct text strings = TEXT_INIT;
@@ -63,6 +73,8 @@ static int send_request(int sock, const struct step_request *request, struct err
                                            (request->goes_on ? ATTACH_STEP_CONTINUES : 0),
                                   .task = request->task };
     int r = 0;
+    if (!request->streams)
+        request_terminal(&enter);
     add_strings(&strings, request);
     if (strings.len > ATTACH_STRINGS_MAX)
         return err_set(e, -E2BIG,

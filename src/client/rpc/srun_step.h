@@ -27,7 +27,7 @@ struct step_request {
     const char *cwd;    /* absolute */
     char *const *argv;  /* at least one */
     char *const *env;   /* the complete environment */
-    const int *streams; /* stdin, stdout and stderr */
+    const int *streams; /* stdin, stdout and stderr; NULL: a terminal, for attach_relay_step */
     struct attach_gpus gpus;
 };
 

@@ -1,6 +1,7 @@
 /* salloc, and srun outside a job. Both are translated to `divvy run`. */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/file.h"
 #include "base/macros.h"
@@ -239,10 +240,22 @@ static int name_job(struct call *c, int argc, char **argv)
     return status;
 }
 
+/*
+ * Runs srun inside a new job, quietly, because the job has applied the options. It starts in the
+ * caller's directory, to which --chdir and file names are relative, if it may enter that.
+ */
+static int run_step(struct call *c, char **words)
+{
+    static const char *const plain[] = { "srun", "--quiet", NULL };
+    auto_free char *here = getcwd(NULL, 0);
+    if (!sbatch_is_given(&c->options, "--chdir=.") || !here || access(here, X_OK) < 0)
+        return run(c, plain, words);
+    const char *const from_here[] = { "/usr/bin/env", "-C", here, "srun", "--quiet", NULL };
+    return run(c, from_here, words);
+}
+
 int command_srun(int argc, char **argv)
 {
-    /* the job has applied the options */
-    static const char *const tasks[] = { "srun", "--quiet", NULL };
     static const char *const alone[] = { NULL };
     struct call c = { .options = SCRIPT_OPTIONS_INIT };
     if (first_arg_is(argc, argv, "-h", "--help"))
@@ -254,8 +267,10 @@ int command_srun(int argc, char **argv)
         status = command_fail("No command given to execute.");
     else if (!status && c.job)
         status = enter(&c, argv + c.command);
+    else if (!status && c.pty)
+        status = run(&c, alone, argv + c.command);
     else if (!status) /* the srun inside the job parses all options again */
-        status = run(&c, c.pty ? alone : tasks, argv + (c.pty ? c.command : 1));
+        status = run_step(&c, argv + 1);
     script_options_done(&c.options);
     return status;
 }

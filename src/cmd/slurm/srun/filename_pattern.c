@@ -48,17 +48,27 @@ char *srun_expand_pattern(const char *words, const struct srun_pattern_values *n
     return text_take(&t);
 }
 
-bool srun_pattern_has_step(const char *words)
+static bool has_specifier(const char *words, const char *letters)
 {
     struct filename_specifier spec;
     if (words && strchr(words, '\\'))
         return false;
     for (const char *p = words; p && *p; p += spec.len) {
         spec = filename_specifier(p);
-        if (spec.letter == 's' || spec.letter == 'J')
+        if (spec.letter && strchr(letters, spec.letter))
             return true;
     }
     return false;
+}
+
+bool srun_pattern_has_step(const char *words)
+{
+    return has_specifier(words, "sJ");
+}
+
+bool srun_pattern_follows_chdir(const char *words)
+{
+    return has_specifier(words, "tnNu");
 }
 
 const char *srun_pattern_for_task(const char *words, uint32_t process)

@@ -27,6 +27,12 @@ char *srun_expand_pattern(const char *words, const struct srun_pattern_values *n
 bool srun_pattern_has_step(const char *words);
 
 /*
+ * Is a relative name in the task's directory, instead of srun's? Slurm opens names with %t, %n, %N
+ * or %u on the node, and the others in srun itself.
+ */
+bool srun_pattern_follows_chdir(const char *words);
+
+/*
  * The pattern for task `process`, or NULL if it inherits srun's stream. "none" means /dev/null,
  * "all" or NULL means srun's stream, and a number gives srun's stream to that task only.
  */

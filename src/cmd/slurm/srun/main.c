@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -23,6 +24,7 @@
 #include "base/ignored_signals.h"
 #include "base/macros.h"
 #include "base/strv.h"
+#include "client/rpc/interactive_client.h"
 #include "client/rpc/srun_step.h"
 #include "cmd/slurm/srun/gpu_binding.h"
 #include "cmd/slurm/srun/env.h"
@@ -162,7 +164,10 @@ static char *file_name(const struct step *s, const char *words, uint32_t i)
                                          .host = env_or("SLURMD_NODENAME", "localhost"),
                                          .user = env_or("SLURM_JOB_USER", env_or("USER", "nobody")),
                                          .name = env_or("SLURM_JOB_NAME", "srun") };
-    return srun_expand_pattern(words, &names);
+    auto_free char *name = srun_expand_pattern(words, &names);
+    if (s->words->cwd && srun_pattern_follows_chdir(words) && name[0] != '/')
+        return text_fmt("%s/%s", s->cwd, name);
+    return take_ptr(name);
 }
 
 /* Does the pattern give each process its own file? */
@@ -171,6 +176,20 @@ static bool by_process(const struct step *s, const char *words)
     auto_free char *first = words ? file_name(s, words, 0) : NULL;
     auto_free char *second = words ? file_name(s, words, 1) : NULL;
     return !text_same(first, second);
+}
+
+/* Creates the missing directories above an output file, but never the working directory. */
+static int create_parents(const struct step *s, const char *path, struct err *e)
+{
+    auto_free char *parent = text_dup(path);
+    if (access(s->cwd, F_OK) < 0)
+        return err_sys(e, "cannot enter the working directory %s", s->cwd);
+    for (char *slash = parent + (parent[0] == '/'); (slash = strchr(slash, '/')); *slash++ = '/') {
+        *slash = '\0';
+        if (mkdir(parent, 0777) < 0 && errno != EEXIST) /* the umask applies */
+            return err_sys(e, "cannot create the directory %s", parent);
+    }
+    return 0;
 }
 
 /* Opens the file that the pattern gives for process `i`; leaves *ret_fd unchanged if none. */
@@ -182,6 +201,12 @@ static int open_file(const struct step *s, const char *words, uint32_t i, int fl
         return 0;
     auto_free char *path = file_name(s, words, i);
     *ret_fd = fds_open(AT_FDCWD, path, flags | O_NOCTTY, 0666);
+    if (*ret_fd < 0 && errno == ENOENT && flags & O_CREAT) {
+        int r = create_parents(s, path, e);
+        if (r < 0)
+            return r;
+        *ret_fd = fds_open(AT_FDCWD, path, flags | O_NOCTTY, 0666);
+    }
     return *ret_fd < 0 ? err_sys(e, "cannot open %s", path) : 0;
 }
 
@@ -293,7 +318,7 @@ static int start_one(struct step *s, uint32_t i, struct err *e)
                                 .cwd = s->cwd,
                                 .argv = s->words->command,
                                 .env = env,
-                                .streams = streams };
+                                .streams = s->words->pty && i == 0 ? NULL : streams };
     r = start_when_free(s, &ask, &s->all[i].sock, e);
     strv_free(env);
     return r;
@@ -352,19 +377,16 @@ static bool lost_output(uint32_t i, const struct process *p)
     return false;
 }
 
-static void handle_exit(struct step *s, uint32_t i)
+/* `failure` says why the process has no result, or is NULL. */
+static void finish_process(struct step *s, uint32_t i, const char *failure)
 {
     struct process *p = &s->all[i];
-    struct err e = ERR_INIT;
-    int r = step_read_exit(p->sock, &p->end, &e);
     int status = STATUS_DIVVY_FAILED;
-    if (r == 0)
-        return;
-    if (r > 0) {
+    if (!failure) {
         status = job_exit_status(&p->end);
         report_exit(i, &p->end);
     } else {
-        say(e.text);
+        say(failure);
     }
     (void)close(take_fd_from(&p->sock)); /* no more messages follow */
     label_done(&p->labels[0]);
@@ -376,6 +398,23 @@ static void handle_exit(struct step *s, uint32_t i)
         s->worst = status;
     if (status && s->words->kill_on_bad_exit)
         signal_all(s, SIGTERM);
+}
+
+static void handle_exit(struct step *s, uint32_t i)
+{
+    struct err e = ERR_INIT;
+    int r = step_read_exit(s->all[i].sock, &s->all[i].end, &e);
+    if (r != 0)
+        finish_process(s, i, r < 0 ? e.text : NULL);
+}
+
+/* Connects the first process to srun's terminal until it exits. */
+static int relay_terminal(struct step *s, struct err *e)
+{
+    int r = attach_relay_step(s->all[0].sock, &s->all[0].end, e);
+    if (r == 0)
+        finish_process(s, 0, NULL);
+    return r;
 }
 
 static void fill_fds(const struct process *p, struct pollfd ret[3])
@@ -413,6 +452,8 @@ static int run(struct step *s, struct err *e)
         r = start_one(s, i, e);
         s->running += r == 0;
     }
+    if (r == 0 && s->words->pty)
+        r = relay_terminal(s, e);
     /* on error, started processes are hung up when srun exits */
     return r == 0 ? wait_all(s, e) : r;
 }
@@ -426,6 +467,22 @@ static void exec_as_new_job(char **argv)
     char *slash = strrchr(self, '/');
     auto_free char *other = text_fmt("%.*ssalloc", slash ? (int)(slash - self) + 1 : 0, self);
     (void)execv(other, argv); /* it dispatches on argv[0] */
+}
+
+/* As in Slurm, --pty is ignored without a terminal, and otherwise replaces all redirections. */
+static void apply_pty(struct srun_options *words)
+{
+    if (!words->pty)
+        return;
+    if (isatty(STDIN_FILENO) != 1) {
+        say("--pty is ignored, because standard input is not a terminal");
+        words->pty = false;
+        return;
+    }
+    if (words->input || words->output || words->error)
+        say("--input, --output and --error are ignored with --pty");
+    words->input = words->output = words->error = "none";
+    words->label = false;
 }
 
 int main(int argc, char **argv)
@@ -451,6 +508,7 @@ int main(int argc, char **argv)
             text_fmt("ignored, because it has no meaning here: %s", words.left_out.buf);
         say(note);
     }
+    apply_pty(&words);
     int r = run(&s, &e);
     if (r < 0)
         say(e.text);

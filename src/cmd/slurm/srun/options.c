@@ -24,6 +24,7 @@ enum {
     OPEN_MODE,
     OVERLAP,
     LABEL,
+    PTY,
     SILENT,
     QUIET, /* accepted silently; no effect */
 };
@@ -51,7 +52,7 @@ static const struct option table[] = {
     { "verbose", NOTHING, QUIET },
     { "job-name", VALUE, QUIET },
     { "multi-prog", NOTHING, REFUSED },
-    { "pty", MAYBE, REFUSED },
+    { "pty", MAYBE, PTY },
     { "gres", VALUE, GRES },
     { "tres-per-node", VALUE, GRES },
     { "gpus", VALUE, GPUS },
@@ -296,9 +297,12 @@ static int take(const struct option *o, const char *value, struct srun_options *
                    ? 0
                    : err_set(e, -EINVAL, "this is one machine: --nodes can only be 1");
     case REFUSED:
-        return err_set(e, -EINVAL, "--%s does not work here; %s", o->name,
-                       strcmp(o->name, "pty") == 0 ? "divvy attach opens a shell inside the job"
-                                                   : "SLURM_PROCID has the number of each process");
+        return err_set(e, -EINVAL,
+                       "--%s does not work here; SLURM_PROCID has the number of each process",
+                       o->name);
+    case PTY:
+        w->pty = true;
+        return 0;
     case 'o':
         w->output = value;
         return 0;

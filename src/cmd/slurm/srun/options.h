@@ -24,6 +24,7 @@ struct srun_options {
     bool overlap;               /* may use a slice that already runs a step */
     bool kill_on_bad_exit;      /* a failing task terminates the others */
     bool label;                 /* prefix each line with the task number */
+    bool pty;                   /* the first task gets a terminal, and the others /dev/null */
     bool silent;                /* do not warn about ignored options */
     bool version;               /* print the version and exit */
     char *const *command;       /* borrowed, at least one word */
