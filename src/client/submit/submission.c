@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -213,9 +214,11 @@ static void move_into_directory(struct job_option_value *file, const char *direc
     struct text t = TEXT_INIT;
     if (!directory || !file->value || file->value[0] == '/')
         return;
+    if (!directory[0] || text_same(directory, "."))
+        return;
     for (const char *p = directory; *p; p++)
         text_addn(&t, *p == '%' ? "%%" : p, *p == '%' ? 2 : 1);
-    text_addf(&t, "/%s", file->value);
+    text_addf(&t, "%s%s", t.buf[t.len - 1] == '/' ? "" : "/", file->value);
     script_options_add(strings, file->line, text_take(&t));
     file->value = strings->argv[strings->count - 1];
 }
@@ -332,9 +335,21 @@ static bool needs_user_name(const struct submission *s, const char *script)
            has_user(s->options.values[OPT_ERROR].value) || has_user(script);
 }
 
+/* True if the caller may write to the nearest existing ancestor of the absolute `path`. */
+static bool can_create_directory(const char *path)
+{
+    struct stat st;
+    auto_free char *copy = text_dup(path);
+    char *existing = copy;
+    while (lstat(existing, &st) < 0 && errno == ENOENT)
+        existing = dirname(existing);
+    return access(existing, W_OK | X_OK) == 0;
+}
+
 /*
  * Checks the output directory now, not hours later when the job starts. Skipped if a dependency may
  * create it, if its name depends on the job, or if it is inaccessible (root on an NFS home).
+ * A script for Slurm relies on its creation, so it is refused only if that would fail.
  */
 static int check_output(const struct job_spec *s, const char *output, struct err *e)
 {
@@ -345,7 +360,13 @@ static int check_output(const struct job_spec *s, const char *output, struct err
     auto_free char *named = text_fmt("%.*s", (int)(slash - output), output);
     auto_free char *path = named[0] == '/' ? text_dup(named) : text_fmt("%s/%s", s->cwd, named);
     auto_free char *quoted = shell_quoted(path);
-    if (stat(path, &st) < 0 && (errno == ENOENT || errno == ENOTDIR))
+    bool missing = stat(path, &st) < 0 && (errno == ENOENT || errno == ENOTDIR);
+    if (missing && s->srun_tasks && !can_create_directory(path))
+        return err_set(e, -EINVAL,
+                       "the output %.200s cannot be written: there is no directory %.200s, and it "
+                       "cannot be created: %s",
+                       output, path, strerror(errno));
+    if (missing && !s->srun_tasks)
         return err_set(e, -EINVAL,
                        "the output %.200s cannot be written: there is no directory %.200s; create "
                        "it first: mkdir -p %s",
@@ -557,6 +578,33 @@ static void script_job_done(struct script_job *j)
     job_options_done(&j->lowest);
 }
 
+/* True if the option's final value comes from an #SBATCH line or from sbatch's command line. */
+static bool is_slurm_option(const struct submission *s, const struct script_job *script,
+                            enum job_option option)
+{
+    const char *value = s->options.values[option].value;
+    return value && value == script->lowest.values[option].value;
+}
+
+/* Sets sbatch's default output, and makes Slurm's file names relative to Slurm's --chdir. */
+static void place_slurm_output(const struct session *session, struct submission *s,
+                               struct script_job *script)
+{
+    struct job_option_value *v = s->options.values;
+    bool by_default = s->slurm && !v[OPT_OUTPUT].value;
+    if (by_default)
+        v[OPT_OUTPUT].value =
+            default_output_pattern(true, v[OPT_ARRAY].value || v[OPT_PARAM].value);
+    if (!is_slurm_option(s, script, OPT_CHDIR))
+        return;
+    if (cluster_uses_slurm(session)) /* read_sbatch_defaults has done it */
+        return;
+    if (by_default || is_slurm_option(s, script, OPT_OUTPUT))
+        move_into_directory(&v[OPT_OUTPUT], v[OPT_CHDIR].value, &script->slurm);
+    if (is_slurm_option(s, script, OPT_ERROR))
+        move_into_directory(&v[OPT_ERROR], v[OPT_CHDIR].value, &script->slurm);
+}
+
 /* Reads the script and its directives. Returns 1 if the call was handed over to divvy-all. */
 static int load_script(const struct session *session, struct submission *s, struct script_job *ret,
                        struct err *e)
@@ -588,9 +636,7 @@ static int load_script(const struct session *session, struct submission *s, stru
         lift_options(&ret->lowest, &s->options);
     job_options_merge(&s->options, &ret->below);
     job_options_merge(&s->options, &ret->lowest);
-    if (s->slurm && !s->options.values[OPT_OUTPUT].value)
-        s->options.values[OPT_OUTPUT].value = default_output_pattern(
-            true, s->options.values[OPT_ARRAY].value || s->options.values[OPT_PARAM].value);
+    place_slurm_output(session, s, ret);
     return r;
 }
 

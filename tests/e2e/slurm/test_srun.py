@@ -132,15 +132,16 @@ def test_the_worst_status_is_srun_s(divvy, box):
 
 def test_output_files_and_names(divvy, box):
     text = ("#SBATCH --ntasks=2 -J fit\n#SBATCH -o %x-%j.out\n#SBATCH -e %x-%j.err\n"
-            "#SBATCH --chdir=/tmp\n"
+            "#SBATCH --chdir=run\n"
             "echo out; echo err >&2; echo $SLURM_SUBMIT_DIR $PWD\n"
             f"srun -o {box.folder}/p%t bash -c 'echo $SLURM_PROCID'\n")
     path = box.folder / "job.sh"
     path.write_text("#!/bin/bash\n" + text)
+    (box.folder / "run").mkdir()
     job = divvy.submit(path, cwd=box.folder)
     assert divvy.wait(job)["state"] == "completed"
-    assert (box.folder / f"fit-{job}.out").read_text() == f"out\n{box.folder} /tmp\n"
-    assert (box.folder / f"fit-{job}.err").read_text() == "err\n"
+    assert (box.folder / f"run/fit-{job}.out").read_text() == f"out\n{box.folder} {box.folder}/run\n"
+    assert (box.folder / f"run/fit-{job}.err").read_text() == "err\n"
     assert [(box.folder / f"p{i}").read_text() for i in (0, 1)] == ["0\n", "1\n"]
 
 

@@ -1,5 +1,10 @@
 # Why the end-to-end tests of 5fc1ebdd fail on the current build. ../old_suite.py describes the format.
 
+- class: corrected
+  cause: The output files of a Slurm script are relative to its --chdir, as in Slurm.
+  replace:
+    - [test_srun, '"#SBATCH --chdir=/tmp', 'f"#SBATCH --chdir=/tmp -o {box.folder}/%x-%j.out -e {box.folder}/%x-%j.err']
+
 - class: added
   cause: The job commands work with --host, and so do arguments with any character.
   replace:

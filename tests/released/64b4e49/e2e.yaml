@@ -1,5 +1,10 @@
 # Why the end-to-end tests of 64b4e49 fail on the current build. ../old_suite.py describes the format.
 
+- class: corrected
+  cause: The output files of a Slurm script are relative to its --chdir, as in Slurm.
+  replace:
+    - [test_srun, '"#SBATCH --chdir=/tmp', 'f"#SBATCH --chdir=/tmp -o {box.folder}/%x-%j.out -e {box.folder}/%x-%j.err']
+
 - class: wording
   cause: A message, a help text, a log line or a heading on a terminal says the same in other words.
   sites:

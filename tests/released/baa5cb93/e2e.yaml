@@ -7,6 +7,11 @@
     - [test_remote_hosts, '"a!b", "a\nb"):', '"a!b", "a\nb")[:0]:']
 
 - class: corrected
+  cause: The output files of a Slurm script are relative to its --chdir, as in Slurm.
+  replace:
+    - [test_srun, '"#SBATCH --chdir=/tmp', 'f"#SBATCH --chdir=/tmp -o {box.folder}/%x-%j.out -e {box.folder}/%x-%j.err']
+
+- class: corrected
   cause: doctor exited with 10 for mere advice, on servers for which 0.2.0 exited with 0.
   replace:
     - [test_doctor, '10 if found else 0', '0 if all(one["advice"] for one in found.values()) else 10']
