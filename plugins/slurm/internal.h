@@ -95,7 +95,7 @@ extern bool fails, waits;      /* refuse=fail, busy=wait */
 extern bool all_requests;      /* requests=all, with busy=wait */
 extern bool binds_index;       /* bind=auto */
 extern bool in_prolog;
-extern int job_fd;        /* the job's record, after job_open; else -1 */
+extern int job_fd;        /* the job's record, once it is open; else -1 */
 extern struct step *step; /* only in slurmstepd and its tasks */
 
 /* Appends to a string, and truncates what does not fit. */
@@ -154,8 +154,6 @@ void confine_without_divvyd(void);
 
 /* ---- job.c ---- */
 
-/* Opens job_fd and reads the record. The prolog starts an empty one. */
-void job_open(spank_t sp, struct job *ret);
 void job_save(const struct job *j);
 /* Requeues the job, unless refuse=fail is set or the request is invalid and would fail again. */
 void job_refuse(struct job *j, int code, const char *why);

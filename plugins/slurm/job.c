@@ -15,7 +15,8 @@ static void job_path(uint32_t id, char path[64])
     snprintf(path, 64, JOB_FILES "/%u", id);
 }
 
-void job_open(spank_t sp, struct job *ret)
+/* Opens job_fd and reads the record. The prolog starts an empty one. */
+static void job_open(spank_t sp, struct job *ret)
 {
     char path[64];
     uid_t uid = (uid_t)-1;

@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/strv.h"
 #include "slurm/conf/config_lookups.h"
-#include "slurm/conf/plugstack.h"
+#include "slurm/conf/plugin/plugstack.h"
 #include "slurm/conf/site_policy.h"
 
 void slurm_adoption_done(struct slurm_adoption *a)

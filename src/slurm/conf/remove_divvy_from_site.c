@@ -8,7 +8,7 @@
 #include "base/macros.h"
 #include "slurm/conf/config_lookups.h"
 #include "slurm/conf/job_submit.h"
-#include "slurm/conf/plugstack.h"
+#include "slurm/conf/plugin/plugstack.h"
 
 #define PLACEHOLDER "could-be"
 #define OWN_GRES "mig,unit,vram,room"

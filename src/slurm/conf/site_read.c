@@ -18,8 +18,8 @@
 #include "slurm/conf/line_edits.h"
 #include "slurm/conf/gpu_config_compare.h"
 #include "slurm/conf/config_lookups.h"
-#include "slurm/conf/plugin_probe.h"
-#include "slurm/conf/plugstack.h"
+#include "slurm/conf/plugin/plugin_probe.h"
+#include "slurm/conf/plugin/plugstack.h"
 
 #define FILE_MAX (16u << 20)
 #define DEPTH_MAX 8

@@ -50,7 +50,7 @@ static size_t count_slashes(const char *path)
 }
 
 /*
- * The path from the plugin's directory to its line (slurm/conf/plugstack.h) in the configuration
+ * The path from the plugin's directory to its line (slurm/conf/plugin/plugstack.h) in the configuration
  * that this node's Slurm reads; --dir may name a copy. NULL if there is none that Slurm can include.
  */
 static char *find_plugin_include(const char *plugin)

@@ -3,7 +3,7 @@
 #define DIVVY_CMD_DIVVY_ADMIN_SLURM_SYNC_H
 
 #include "cmd/divvy/admin/slurm.h"
-#include "slurm/conf/plugin_probe.h"
+#include "slurm/conf/plugin/plugin_probe.h"
 
 #define SYNC_COMMAND_US (20 * CLOCK_SECOND) /* time limit of scontrol and squeue */
 

@@ -6,8 +6,8 @@
  * does, and lists their options. That covers every cause, such as another release or a missing
  * library, works with plugins of any age, and sends no request to slurmctld.
  */
-#ifndef DIVVY_SLURM_CONF_PLUGIN_PROBE_H
-#define DIVVY_SLURM_CONF_PLUGIN_PROBE_H
+#ifndef DIVVY_SLURM_CONF_PLUGIN_PLUGIN_PROBE_H
+#define DIVVY_SLURM_CONF_PLUGIN_PLUGIN_PROBE_H
 
 enum slurm_plugin_state {
     SLURM_PLUGIN_UNKNOWN, /* srun is missing, fails, or is not Slurm's */

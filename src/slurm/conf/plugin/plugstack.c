@@ -1,4 +1,4 @@
-#include "slurm/conf/plugstack.h"
+#include "slurm/conf/plugin/plugstack.h"
 
 #include <fnmatch.h>
 #include <string.h>

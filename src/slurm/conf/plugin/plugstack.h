@@ -10,8 +10,8 @@
  * A configless slurmctld does not distribute that file, so such sites keep the line in
  * plugstack.conf. Pure.
  */
-#ifndef DIVVY_SLURM_CONF_PLUGSTACK_H
-#define DIVVY_SLURM_CONF_PLUGSTACK_H
+#ifndef DIVVY_SLURM_CONF_PLUGIN_PLUGSTACK_H
+#define DIVVY_SLURM_CONF_PLUGIN_PLUGSTACK_H
 
 #include "slurm/conf/add_divvy_to_site.h"
 

@@ -1,4 +1,4 @@
-#include "slurm/conf/plugin_probe.h"
+#include "slurm/conf/plugin/plugin_probe.h"
 
 #include <string.h>
 
