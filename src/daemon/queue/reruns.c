@@ -279,6 +279,20 @@ static struct job_runs restorable_jobs(const struct search *s, const struct cand
     return runs;
 }
 
+/* A job that first shared the old snapshot follows, even if an earlier rerun has given it another. */
+static int move_dependent(struct daemon *d, json_t *move, struct job_spec *s, struct err *e)
+{
+    AUTO(job_spec) struct job_spec first = { .name = NULL };
+    auto_json json_t *own = json_copy(move);
+    const char *from = json_get_text(move, "from");
+    bool known = from && store_job_spec(d->store, origin_of(d, s->copy_of), &first, NULL) == 0;
+    if (known && text_starts(first.cwd, from)) {
+        auto_free char *current = text_fmt("%.*s", (int)strlen(from), s->cwd);
+        json_put_text(own, "from", current);
+    }
+    return rerun_move_snapshot(own, s, e);
+}
+
 static int restore(struct daemon *d, const struct api_caller *who, const struct job_runs *runs,
                    json_t *move, uint64_t *ret_id, struct err *e)
 {
@@ -286,7 +300,7 @@ static int restore(struct daemon *d, const struct api_caller *who, const struct 
     AUTO(text) struct text unused = TEXT_INIT; /* only what is met or needless can be dropped */
     int r = rerun_read_spec(d, runs->items[0].id, &s, e);
     if (r == 0 && move)
-        r = rerun_move_snapshot(move, &s, e);
+        r = move_dependent(d, move, &s, e);
     if (r == 0)
         r = narrow_array(&s, runs, e);
     if (r == 0)
