@@ -260,11 +260,26 @@ int job_snapshot_renew(struct job_snapshot *s, const char *cwd, json_t *change, 
         return err_set(e, -EINVAL,
                        "--again --snapshot renews a job's snapshot, and this job has none; submit "
                        "the command again with --snapshot");
+    /* The job's directory must be copied, or ../train.py would lead to the working copy. */
+    const char *name = cwd + strlen(old) + strlen("/tree");
     auto_free char *project = text_dup(old);
-    int r = create(s, dirname(dirname(project)), e);
+    auto_free char *dir =
+        text_fmt("%s%s", dirname(dirname(project)), name[0] ? strchrnul(name + 1, '/') : "");
+    int r = create(s, dir, e);
     if (r == 0)
         json_put(change, "snapshot", json_pack("{ssss}", "from", old, "to", s->dir));
     return r;
+}
+
+int job_snapshot_check_kept(const char *cwd, struct err *e)
+{
+    auto_free char *dir = snapshot_of_path(cwd);
+    if (!dir || access(dir, F_OK) == 0 || errno != ENOENT)
+        return 0;
+    return err_set(e, -ENOENT,
+                   "the job's snapshot %.200s no longer exists; add --snapshot to run the "
+                   "project's files as they are now",
+                   dir);
 }
 
 void job_snapshot_note_copy(const struct job_snapshot *s, const char *cwd)

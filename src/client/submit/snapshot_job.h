@@ -28,6 +28,8 @@ int job_snapshot_apply(const struct session *session, struct job_snapshot *s, st
  * project, and adds the key "snapshot" to `change`.
  */
 int job_snapshot_renew(struct job_snapshot *s, const char *cwd, json_t *change, struct err *e);
+/* Fails if `cwd`, which may be NULL, is in a snapshot that was removed. */
+int job_snapshot_check_kept(const char *cwd, struct err *e);
 /* Says on standard error which files that copy runs, if the job has a snapshot. */
 void job_snapshot_note_copy(const struct job_snapshot *s, const char *cwd);
 /* The files stay. */

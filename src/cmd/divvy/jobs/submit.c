@@ -288,7 +288,9 @@ static int submit_copies(const struct session *s, struct client *c, struct submi
         return subcommand_fail(s, &e);
     }
     bool renews = call->submission.snapshot && v.cwd; /* divvyd refuses another user's job */
-    if (renews && job_snapshot_renew(&call->snapshot, v.cwd, change, &e) < 0)
+    int r = renews ? job_snapshot_renew(&call->snapshot, v.cwd, change, &e)
+                   : job_snapshot_check_kept(v.cwd, &e);
+    if (r < 0)
         return subcommand_usage_error(s, "%s", e.text);
     if (call->failed)
         json_put_bool(change, "failed", true);
