@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <libgen.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -27,7 +28,13 @@ static const char *const source_patterns[] = {
 /* Hydra and Weights & Biases save their settings with the results of each run. */
 static const char *const not_sources[] = { ":(exclude,glob)**/.hydra/**",
                                            ":(exclude,glob)**/wandb/*run-*/**",
+                                           ":(exclude,glob)**/multirun.yaml",
                                            ":(exclude,glob)**/hparams.yaml" };
+
+/* These keep a directory such as data/ or logs/ in git, or describe it. */
+static const char *const placeholder_patterns[] = { ".gitkeep",     ".keep",  ".gitignore",
+                                                    ".placeholder", "README", "README.md",
+                                                    "README.txt",   "*.dvc" };
 
 bool project_file_is_source(const char *path)
 {
@@ -117,11 +124,34 @@ static void add_file(struct project_files *p, const char *path, const struct sta
     p->bytes += (uint64_t)st->st_size;
 }
 
+static bool is_placeholder(const char *path)
+{
+    for (size_t i = 0; i < ARRAY_LEN(placeholder_patterns); i++)
+        if (fnmatch(placeholder_patterns[i], file_base_name(path), FNM_CASEFOLD) == 0)
+            return true;
+    return false;
+}
+
+/*
+ * A directory that has nothing else to copy becomes one link. A copy of data/ would have a link for
+ * each entry, and os.walk and rglob would skip its subdirectories without an error.
+ */
+static void add_placeholders(struct project_files *p, const struct text *paths)
+{
+    for (size_t at = 0; at < paths->len; at += strlen(paths->buf + at) + 1) {
+        const char *path = paths->buf + at;
+        auto_free char *name = text_dup(path + strlen(p->parent) + 1);
+        struct stat st;
+        if (manifest_find(&p->files, dirname(name)) && lstat(path, &st) == 0)
+            add_file(p, path, &st);
+    }
+}
+
 /* Adds one repository's files, and appends those of its submodules that are checked out. */
 static int add_repository(struct project_files *p, const char *dir, char ***repositories,
                           struct err *e)
 {
-    AUTO(text) struct text paths = TEXT_INIT;
+    AUTO(text) struct text paths = TEXT_INIT, placeholders = TEXT_INIT;
     int r = list_repository(dir, &paths, e);
     for (size_t at = 0; r == 0 && at < paths.len; at += strlen(paths.buf + at) + 1) {
         struct stat st;
@@ -132,9 +162,12 @@ static int add_repository(struct project_files *p, const char *dir, char ***repo
             continue;
         if (S_ISDIR(st.st_mode) && file_exists_under(path, "/.git"))
             strv_add(repositories, path);
+        else if (S_ISREG(st.st_mode) && is_placeholder(path))
+            text_addn(&placeholders, path, strlen(path) + 1);
         else if (S_ISREG(st.st_mode) || is_inner_link(p, path))
             add_file(p, path, &st);
     }
+    add_placeholders(p, &placeholders);
     return r;
 }
 

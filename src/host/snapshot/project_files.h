@@ -3,7 +3,8 @@
  *
  * These are the tracked files as they are on disk, those of submodules, and untracked source and
  * configuration files that git does not ignore. The rest counts as data: ignored files, other
- * untracked files, files in Git LFS, and large files. The repository is only read.
+ * untracked files, files in Git LFS, large files, and directories in which git has only a placeholder
+ * such as .gitkeep. The repository is only read.
  */
 #ifndef DIVVY_HOST_SNAPSHOT_PROJECT_FILES_H
 #define DIVVY_HOST_SNAPSHOT_PROJECT_FILES_H
