@@ -1,6 +1,7 @@
 snapshot = static_library('snapshot',
   'create.c',
   'manifest.c',
+  'moved_links.c',
   'project_files.c',
   'results.c',
   kwargs: module)

@@ -8,19 +8,21 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "host/snapshot/moved_links.h"
 
 #define CONFLICT_MARK ".snapshot-"
 #define DEPTH_MAX 128
-#define LINK_MARK "/." /* begins the target of a link to the project, and of no job's own link */
 
 /* One walk over the snapshot. */
 struct pass {
     const struct snapshot_use *use;
     bool moves;       /* no job is running */
     bool first;       /* a job starts, and no other is running */
+    bool interrupted; /* earlier jobs may have left their changes in the snapshot */
     bool ended;       /* a job has ended */
     int64_t since_ns; /* the jobs could see the project's files that are not newer */
     int depth;
+    struct map in_place; /* the links that nobody has moved */
     bool incomplete;     /* a result is still in the snapshot */
     size_t misplaced;    /* results that are not where the job wrote them */
     struct text message; /* about the first of them */
@@ -102,10 +104,16 @@ static char *linked_entry(const char *path)
 }
 
 /* A job may have taken the name just now. After other failures, the next first job adds the link. */
-static void link_to_project(const char *entry, const char *path)
+static void add_link(const struct pass *s, const char *target, const char *path)
+{
+    if (symlink(target, path) == 0)
+        anchor_add(s->use, path);
+}
+
+static void link_to_project(const struct pass *s, const char *entry, const char *path)
 {
     auto_free char *target = text_fmt(LINK_MARK "%s", entry);
-    (void)!symlink(target, path);
+    add_link(s, target, path);
 }
 
 static bool is_linked(const struct pair *p)
@@ -148,12 +156,12 @@ static bool deliver(struct pass *s, const struct pair *p, const char *target, bo
     auto_free char *copy = text_dup(target);
     (void)file_mkdirs(dirname(copy), 0777, NULL); /* a checkout may have removed it */
     if (move(p->inner, target, replace) == 0) {
-        link_to_project(target, p->inner);
+        link_to_project(s, target, p->inner);
         return true;
     }
     int error = errno;
     s->incomplete = true;
-    (void)!symlink(p->inner, p->outer); /* if the name is free */
+    add_link(s, p->inner, p->outer); /* if the name is free */
     if (!s->misplaced++)
         text_addf(&s->message, "%s cannot be moved to the project (%s), and stays in the snapshot",
                   p->inner, strerror(error));
@@ -182,10 +190,35 @@ static bool may_replace(const struct pass *s, const struct pair *p, const struct
     struct stat outer;
     if (lstat(p->outer, &outer) < 0 || S_ISDIR(outer.st_mode) || S_ISDIR(inner->st_mode))
         return false;
-    if (copy)
+    auto_free char *seen = anchor_entry(s->use, p->inner);
+    if (seen && !text_same(seen, p->outer)) /* the job had its own version, from a conflict */
+        return false;
+    if (copy && !seen) /* with a link, an earlier job has already replaced the copied version */
         return manifest_matches(copy, &outer);
     /* The change time also shows a file that another snapshot has moved here since. */
     return manifest_time_ns(outer.st_ctim) <= s->since_ns;
+}
+
+/*
+ * The job may believe that it has saved this file, with cp -r or with mv to another file system,
+ * and have only a link. To limit the space, only the first version is kept.
+ */
+static void keep_replaced(const struct pass *s, const struct pair *p)
+{
+    auto_free char *kept = text_fmt("%s/replaced/%s", s->use->dir, p->name);
+    auto_free char *copy = text_dup(kept);
+    if (file_mkdirs(dirname(copy), S_IRWXU, NULL) == 0)
+        (void)!link(p->outer, kept);
+}
+
+/* A job in another snapshot may be writing through the project's link, so the name must not vanish. */
+static bool exchange_with_link(const struct pass *s, const struct pair *p)
+{
+    if (renameat2(AT_FDCWD, p->inner, AT_FDCWD, p->outer, RENAME_EXCHANGE) < 0)
+        return false;
+    (void)unlink(p->inner); /* or else visit_entry does */
+    link_to_project(s, p->outer, p->inner);
+    return true;
 }
 
 static void move_result(struct pass *s, const struct pair *p, const struct stat *inner)
@@ -193,27 +226,35 @@ static void move_result(struct pass *s, const struct pair *p, const struct stat 
     auto_free char *original = linked_entry(p->inner);
     if (original && !s->copied_link)
         s->copied_link = text_dup(p->outer);
-    if (links_to(p->outer, p->inner))
+    if (links_to(p->outer, p->inner)) {
+        if (exchange_with_link(s, p))
+            return;
         (void)unlink(p->outer); /* a directory cannot replace a link */
-    if (is_missing(p->outer))
+    }
+    if (is_missing(p->outer)) {
         (void)deliver(s, p, p->outer, false);
-    else if (may_replace(s, p, inner))
+    } else if (may_replace(s, p, inner)) {
+        keep_replaced(s, p);
         (void)deliver(s, p, p->outer, true);
-    else
+    } else {
         deliver_beside(s, p);
+    }
 }
 
 /* The jobs that depend on the one that has ended must not read the version that it has replaced. */
 static void show_result(const struct pass *s, const struct pair *p, const struct stat *inner)
 {
-    bool shown = links_to(p->outer, p->inner);
-    if (s->ended && !shown && may_replace(s, p, inner)) {
+    if (links_to(p->outer, p->inner) || anchor_has_link(s->use, p->outer))
+        return;
+    if (s->ended && may_replace(s, p, inner)) {
         auto_free char *link = text_fmt("%s/link", s->use->dir);
         (void)unlink(link); /* left by a failure */
-        if (symlink(p->inner, link) == 0)
-            (void)rename(link, p->outer); /* or else the last job moves the file */
-    } else if (!shown && !manifest_find(&s->use->copies, p->name)) {
-        (void)!symlink(p->inner, p->outer); /* if the name is free */
+        keep_replaced(s, p);
+        /* After a failure, the last job moves the file. */
+        if (symlink(p->inner, link) == 0 && rename(link, p->outer) == 0)
+            anchor_add(s->use, p->outer);
+    } else if (!manifest_find(&s->use->copies, p->name)) {
+        add_link(s, p->inner, p->outer); /* if the name is free */
     }
 }
 
@@ -231,6 +272,11 @@ static void visit_entry(struct pass *s, const struct pair *p)
     }
     if (lstat(p->inner, &st) < 0)
         return;
+    if (S_ISLNK(st.st_mode) && links_to(p->inner, p->inner)) { /* an interrupted exchange */
+        (void)unlink(p->inner);
+        link_to_project(s, p->outer, p->inner);
+        return;
+    }
     if (copy && manifest_matches(copy, &st)) {
         if (S_ISDIR(st.st_mode))
             visit_directory(s, p, true);
@@ -239,7 +285,7 @@ static void visit_entry(struct pass *s, const struct pair *p)
     if (S_ISDIR(st.st_mode) && is_directory(p->outer) && !links_to(p->outer, p->inner)) {
         visit_directory(s, p, false);
         if (s->moves && rmdir(p->inner) == 0)
-            link_to_project(p->outer, p->inner);
+            link_to_project(s, p->outer, p->inner);
     } else if (s->moves) {
         move_result(s, p, &st);
     } else {
@@ -256,14 +302,14 @@ static void link_entry(struct pass *s, const struct pair *p, bool copied)
         (void)unlink(p->outer); /* the job has removed that result */
         return;
     }
-    if (git_file)
+    if (git_file || anchor_has_link(s->use, p->inner)) /* the next pass follows a moved link */
         return;
     /* After `rm scores.csv`, a new link would make the job append to the old rows. */
     bool removed = !s->first && was_visible(s, p->outer);
     if (removed && !s->removed)
         s->removed = text_dup(p->outer);
     if (copied && !s->moves && !removed)
-        link_to_project(p->outer, p->inner);
+        link_to_project(s, p->outer, p->inner);
 }
 
 /*
@@ -291,7 +337,8 @@ static void visit_directory(struct pass *s, const struct pair *dir, bool copied)
     for (int i = 0; i < inner.count; i++) {
         const struct dirent *entry = inner.entries[i];
         /* The logs of a large sweep are thousands of links, which need no system call. */
-        if (!s->ended && entry->d_type == DT_LNK && map_get_name(&outer.by_name, entry->d_name))
+        bool linked = entry->d_type == DT_LNK && map_get_name(&outer.by_name, entry->d_name);
+        if (linked && !s->ended && !s->interrupted)
             continue;
         AUTO(pair) struct pair p = pair_below(dir, entry->d_name);
         visit_entry(s, &p);
@@ -316,13 +363,18 @@ static bool is_beside_copies(const struct pass *s, const char *name)
 
 /*
  * After `mv best.pt previous.pt`, the link would come to show the next best.pt. The project's entry
- * takes the link's place, and returns under its new name like any result.
+ * takes the link's place, and returns under its new name like any result. Unlike moved_links.h, this
+ * needs neither hard links nor a search.
  */
-static void follow_rename(const struct pass *s, const struct pair *p)
+static void follow_rename(struct pass *s, const struct pair *p)
 {
     auto_free char *entry = linked_entry(p->inner);
-    if (!entry || text_same(entry, p->outer) || is_linked(p))
+    if (!entry)
         return;
+    if (text_same(entry, p->outer) || is_linked(p)) {
+        anchor_mark_in_place(&s->in_place, p->inner);
+        return;
+    }
     auto_free char *parent = text_fmt("%s/", s->use->parent);
     if (!text_starts(entry, parent))
         return;
@@ -336,12 +388,12 @@ static void follow_rename(const struct pass *s, const struct pair *p)
     if (is_directory(entry))
         (void)unlink(p->inner); /* a directory cannot replace a link */
     if (rename(entry, p->inner) < 0)
-        link_to_project(entry, p->inner);
+        link_to_project(s, entry, p->inner);
 }
 
 /* New directories can be huge, so only their own entries count: `mv best.pt old/`. */
 /* NOLINTNEXTLINE(misc-no-recursion): limited by the depth of the copies */
-static void follow_renames(const struct pass *s, const struct pair *dir, bool copied)
+static void follow_renames(struct pass *s, const struct pair *dir, bool copied)
 {
     AUTO(listing) struct listing inner = list(dir->inner);
     for (int i = 0; i < inner.count; i++) {
@@ -361,6 +413,7 @@ static void follow_renames(const struct pass *s, const struct pair *dir, bool co
 static void pass_done(struct pass *s)
 {
     text_done(&s->message);
+    map_done(&s->in_place);
     free(s->removed);
     free(s->copied_link);
 }
@@ -374,9 +427,13 @@ static void walk(struct pass *s)
     struct pair top = { .name = text_dup(""),
                         .inner = text_fmt("%s/tree", s->use->dir),
                         .outer = text_dup(s->use->parent) };
-    if (!s->first)
+    if (!s->first || s->interrupted) {
         follow_renames(s, &top, true);
+        moved_links_follow(s->use, &s->in_place);
+    }
     visit_directory(s, &top, true);
+    if (s->moves)
+        anchors_prune(s->use);
 }
 
 /* On a file system without locks, no job counts as the last one, so results are only linked. */
@@ -411,6 +468,7 @@ int snapshot_enter(const char *dir, struct snapshot_use *ret, struct err *e)
     s.first = flock(ret->in_use, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
     (void)flock(ret->in_use, LOCK_SH); /* as in open_locked; a failed change drops the lock */
     auto_close int since = openat(ret->fd, "since", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    s.interrupted = s.first && since < 0;
     walk(&s);
     return 0;
 }
@@ -443,6 +501,12 @@ void snapshot_leave(struct snapshot_use *u, struct text *message)
         text_addf(message,
                   "%s%s is only a link, because a job copied one; cp -L copies the contents",
                   message->len ? "; " : "", s.copied_link);
+    auto_free char *stranded = moved_links_take_stranded(u);
+    if (stranded)
+        text_addf(message,
+                  "%sonly a link to %s was moved; if a job has replaced files there, their earlier "
+                  "versions are in %s/replaced",
+                  message->len ? "; " : "", stranded, u->dir);
 }
 
 void snapshot_use_done(struct snapshot_use *u)

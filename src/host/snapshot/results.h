@@ -7,7 +7,7 @@
  * The last job to end moves it to the project, and leaves a link in the snapshot. A new version of a
  * file gets such a link when any job ends.
  *
- * If a job renames a link, the project's entry is renamed. If it removes one, the entry stays in the
+ * If a link is moved, its entry follows (moved_links.h). If a job removes one, the entry stays in the
  * project, and out of the snapshot until no job is running.
  *
  * Nothing is deleted except these links. A result replaces a file of the project only if the job

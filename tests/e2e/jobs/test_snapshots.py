@@ -151,6 +151,89 @@ def test_a_job_that_renames_earlier_results_keeps_them(divvy, project):
 
 
 @pytest.mark.slow
+def test_a_job_that_archives_earlier_results_keeps_them(divvy, project):
+    earlier = ["best.pt", "last.pt", "far.pt", "runs/model", "out/step1/model"]
+    write(project, {**{name: name for name in earlier}, "out/step1/config.json": "{}", "archive/a": "", "../store/a": ""})
+    finish(divvy, submit(divvy, project, "--", "sh", "-ec",
+                         "mv best.pt runs archive; mkdir -p old/may; mv last.pt old/may; mv far.pt ../store; mv out out.old\n"
+                         'mkdir -p runs out/step1; for name; do printf new >"$name"; done', "sh", *earlier))
+    assert remove(divvy, *snapshots(project)).returncode == 0
+    archived = ["archive/best.pt", "old/may/last.pt", "../store/far.pt", "archive/runs/model", "out.old/step1/model"]
+    assert [(project / name).read_text() for name in archived] == earlier
+    assert {(project / name).read_text() for name in earlier} == {"new"}
+
+
+@pytest.mark.slow
+def test_a_file_whose_link_was_moved_far_away_can_be_recovered(divvy, box, project):
+    write(project, {"best.pt": "earlier"})
+    log = finish(divvy, submit(divvy, project, "--", "sh", "-c", 'mv best.pt "$0"; printf new >best.pt', box.folder))
+    [snapshot] = snapshots(project)
+    assert f"only a link to {project}/best.pt was moved" in log and f"{snapshot}/replaced" in log
+    assert (snapshot / "replaced" / project.name / "best.pt").read_text() == "earlier"
+
+
+@pytest.mark.slow
+def test_a_result_that_its_owner_renames_during_the_sweep_is_kept(divvy, box, project):
+    other = submit(divvy, project, "--", "sh", "-c", f'touch "$1.started"; {WAIT}', "sh", box.folder / "go")
+    until((box.folder / "go.started").exists, "the job runs")
+    train = ("--", "sh", "-c", "mkdir -p runs; printf $0 >runs/model")
+    finish(divvy, submit(divvy, project, *train, "first"))
+    (project / "runs").rename(project / "good")
+    finish(divvy, submit(divvy, project, *train, "second"))
+    (box.folder / "go").touch()
+    assert finish(divvy, other) == ""
+    assert remove(divvy, *snapshots(project)).returncode == 0
+    assert [(project / name / "model").read_text() for name in ("good", "runs")] == ["first", "second"]
+
+
+@pytest.mark.slow
+def test_successive_tasks_update_a_tracked_file_without_a_conflict(divvy, project):
+    job = submit(divvy, project, "--array", "1-3%1", "--", "sh", "-c", "echo row | cat base.yaml - >new; mv new base.yaml")
+    finish(divvy, job)
+    assert [path.read_text() for path in project.glob("base.yaml*")] == ["old\nrow\nrow\nrow\n"]
+
+
+@pytest.mark.slow
+def test_the_task_after_a_conflict_does_not_replace_the_other_version(divvy, project):
+    script = 'printf job >new; mv new score; [ $DIVVY_ARRAY_INDEX = 2 ] || { sleep 0.1; printf mine >"$REAL/score"; }'
+    write(project, {"score": "earlier"})
+    finish(divvy, submit(divvy, project, "--array", "1-2%1", "--", "sh", "-c", script, env={"REAL": str(project)}))
+    assert (project / "score").read_text() == "mine"
+
+
+@pytest.mark.slow
+def test_a_program_finds_the_data_in_a_directory_with_a_placeholder(divvy, project):
+    repository(project, {"images/.gitkeep": "", "images/README.md": "", "images/raw/.gitignore": "*.png\n",
+                         "images/raw/cats/1.png": ""})
+    job = submit(divvy, project, "--", sys.executable, "-c", "import pathlib; print(*pathlib.Path('images').rglob('*.png'))")
+    assert finish(divvy, job) == "images/raw/cats/1.png\n"
+
+
+@pytest.mark.slow
+def test_a_snapshot_is_kept_while_the_queue_cannot_be_read(divvy, box, project):
+    job = submit(divvy, project, "--hold", "--", "cat", "base.yaml")
+    [snapshot] = snapshots(project)
+    refused = harness.run("sh", snapshot / "remove", env={**divvy.env, "DIVVY_ROOT": str(box.folder / "none")}, check=False)
+    assert refused.returncode == 1 and "the queue cannot be read" in refused.stderr
+    assert finish(divvy, job) == "old\n"
+
+
+@pytest.mark.slow
+def test_a_rerun_replaces_a_removed_snapshot_also_from_an_ignored_directory(divvy, project):
+    (project / "data").mkdir()
+    job = submit(divvy, project / "data", "--", "cat", "../base.yaml")
+    finish(divvy, job)
+    assert remove(divvy, *snapshots(project)).returncode == 0
+    refused = divvy.run("submit", "--again", job, check=False)
+    assert refused.returncode == 2 and "add --snapshot" in refused.stderr
+    gate = divvy.submit("--hold", "--", "true")
+    rerun = divvy.submit("--again", job, "--snapshot", "-d", f"afterok:{gate}")
+    write(project, {"base.yaml": "edited\n"})
+    finish(divvy, gate)
+    assert finish(divvy, rerun) == "old\n"
+
+
+@pytest.mark.slow
 def test_a_removed_file_does_not_return_while_the_job_runs(divvy, box, project):
     write(project, {"scores.csv": "old\n", "stale.pt": "",
                     "train.sh": 'rm scores.csv stale.pt; touch "$1.started"\n' + WAIT + "echo new >>scores.csv\n"})
@@ -220,9 +303,12 @@ def test_a_corrected_rerun_gives_its_restored_dependents_the_same_files(divvy, p
     test = submit(divvy, project, "-d", f"afterok:{train}", "--", "cat", "base.yaml")
     divvy.run("release", train)
     assert divvy.run("wait", train, test, check=False).returncode
+    write(project, {"base.yaml": "still wrong\n"})
+    assert divvy.run("submit", "--again", train, "--failed", "--snapshot", "--wait", check=False).returncode == 1
+    until(lambda: not divvy.json("queue")["jobs"], "the dependent job is cancelled again")
     write(project, {"base.yaml": "new\n"})
     note = divvy.run("submit", "--again", train, "--failed", "--snapshot").stderr
-    assert finish(divvy, re.search(rf"#{test} as #(\d+)", note)[1]) == "new\n"
+    assert finish(divvy, re.search(r" as #(\d+)", note)[1]) == "new\n"
 
 
 @pytest.mark.slow
