@@ -22,7 +22,8 @@
 #include "client/submit/output_warnings.h"
 #include "client/submit/param_warnings.h"
 #include "client/submit/path_check.h"
-#include "client/submit/shared_outputs.h"
+#include "client/submit/server_outputs.h"
+#include "core/job/output/shared_outputs.h"
 #include "client/submit/visible_devices.h"
 #include "client/render/job_name.h"
 #include "client/render/job_status_message.h"
@@ -366,7 +367,7 @@ static int make_spec(const struct session *session, const struct submission *s, 
     if (r < 0)
         return r;
     job_umask_set(&ret->env, fds_umask());
-    shared_outputs_keep_across_servers(ret, s->quiet);
+    server_outputs_keep(ret, s->quiet);
     if (where.no_mail && !slurm && !s->quiet)
         subcommand_note("--mail-type: no mail will be sent, because this server has no sendmail; "
                         "%s--on-end COMMAND can notify you instead",

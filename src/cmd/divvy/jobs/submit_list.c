@@ -11,7 +11,7 @@
 #include "cmd/divvy/jobs/submit_list_warnings.h"
 #include "client/command/id_prefix.h"
 #include "client/command/job_ids.h"
-#include "client/submit/shared_outputs.h"
+#include "core/job/output/shared_outputs.h"
 #include "config/script_directives.h"
 #include "core/job/job_array.h"
 

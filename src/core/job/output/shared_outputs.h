@@ -9,8 +9,8 @@
  *
  * Names are compared as text. No I/O.
  */
-#ifndef DIVVY_CLIENT_SUBMIT_SHARED_OUTPUTS_H
-#define DIVVY_CLIENT_SUBMIT_SHARED_OUTPUTS_H
+#ifndef DIVVY_CORE_JOB_OUTPUT_SHARED_OUTPUTS_H
+#define DIVVY_CORE_JOB_OUTPUT_SHARED_OUTPUTS_H
 
 #include "base/map.h"
 #include "core/job/job.h"
@@ -28,11 +28,5 @@ bool shared_outputs_concern(struct shared_outputs *o, const struct job_spec *s, 
 /* The note for the user, or NULL. `remedy` is what would make the names differ. Caller frees. */
 char *shared_outputs_note(const struct shared_outputs *o, const char *remedy);
 void shared_outputs_done(struct shared_outputs *o);
-
-/*
- * Makes a job from another host append to a file that is named after its ID, because a job of
- * another server can have the same ID. Says so unless `quiet`.
- */
-void shared_outputs_keep_across_servers(struct job_spec *spec, bool quiet);
 
 #endif

@@ -1,0 +1,32 @@
+#include "client/submit/server_outputs.h"
+
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "client/command/id_prefix.h"
+#include "client/command/subcommand.h"
+#include "core/job/default_output.h"
+
+static bool is_unique_only_here(const char *file)
+{
+    if (!file || (!strstr(file, "%j") && !strstr(file, "%A")))
+        return false;
+    char host[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(host, sizeof host - 1); /* stays empty on failure */
+    host[strcspn(host, ".")] = '\0';
+    return !strstr(file_base_name(file), host); /* %N has been replaced */
+}
+
+void server_outputs_keep(struct job_spec *spec, bool quiet)
+{
+    if (!id_prefix_server() || spec->append)
+        return;
+    bool output = is_unique_only_here(spec->output) && !default_output_is_exclusive(spec);
+    bool error = is_unique_only_here(spec->error) && !default_error_is_exclusive(spec);
+    spec->append = output || error;
+    if (spec->append && !quiet)
+        subcommand_note("job IDs repeat across servers, so the job appends to its output if that "
+                        "exists; add %%N, the host name, to the file's name to keep them apart");
+}
