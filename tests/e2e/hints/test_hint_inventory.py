@@ -45,6 +45,7 @@ NOT_SUGGESTED = {
     "divvy layout check": "layout.c",
     "divvy layout plan": "advice_text.c",
     "divvy mig-parted": "mig_parted.c",
+    "divvy queue --mine --json ...": "create.c",
     "divvy run": "job_options.c run_subcommand.c",
     "divvy show": "resize_requests.c",
     'divvy show "$id" | head -n 100 ...': "mail.c",
