@@ -14,15 +14,15 @@
 
 /* ---- values ---- */
 
-/* "1-3" or "0:10:2", but neither 1e-3, 256-128 nor a date. */
+/* "1-3" or "0.1:0.5:0.1", but neither 1e-3, 256-128 nor a date. */
 static bool is_foreign_range(const char *value)
 {
     char *end = NULL;
-    unsigned long long first = strtoull(value, &end, 10);
+    double first = strtod(value, &end);
     if (!isdigit((unsigned char)*value) || (*end != '-' && *end != ':'))
         return false;
     const char *rest = end + 1;
-    return !rest[strspn(rest, DIGITS ":")] && strtoull(rest, NULL, 10) > first;
+    return !rest[strspn(rest, DIGITS ".:")] && strtod(rest, NULL) > first;
 }
 
 static bool has_foreign_separator(const char *value)

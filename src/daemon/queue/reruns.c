@@ -7,11 +7,13 @@
 #include <string.h>
 
 #include "base/macros.h"
+#include "core/job/output/shared_outputs.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/dependencies.h"
 #include "daemon/queue/queue.h"
 
 #define RESTORED_NAMED 8
+#define COMPARED_TASKS_MAX 1000 /* expanding more output names would delay the event loop */
 
 struct text *rerun_note(struct text *notes)
 {
@@ -91,6 +93,30 @@ static int narrow_array(struct job_spec *s, const struct job_runs *runs, struct 
     free((char *)s->array);
     s->array = text_take(&t);
     return 0;
+}
+
+/* Returns the note if the tasks must append to their output, and NULL otherwise. Caller frees. */
+static char *reason_to_append(const struct job_spec *s)
+{
+    AUTO(shared_outputs) struct shared_outputs outputs = { .first = NULL };
+    AUTO(job_array) struct job_array tasks = { .indices = NULL };
+    if (s->append || !shared_outputs_possible(s) || job_array_parse(s->array, &tasks, NULL) < 0)
+        return NULL;
+    if (s->params && tasks.count > COMPARED_TASKS_MAX)
+        return text_dup("the tasks may share output files, so they append to them");
+    shared_outputs_add(&outputs, s, 0);
+    return shared_outputs_note(&outputs, "%a");
+}
+
+void rerun_select_tasks(struct job_spec *s, const char *array, struct text *notes)
+{
+    free((char *)s->array);
+    s->array = text_dup(array);
+    auto_free char *note = reason_to_append(s);
+    if (!note)
+        return;
+    s->append = true;
+    text_add(rerun_note(notes), note);
 }
 
 static int nothing_failed(const struct job_spec *s, const struct job_run *rerun, bool unfinished,

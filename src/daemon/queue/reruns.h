@@ -17,6 +17,8 @@
  * completing. -EALREADY: there is no such job. -E2BIG: they do not fit one array.
  */
 int rerun_select_failed(struct daemon *d, struct job_spec *s, struct text *notes, struct err *e);
+/* Replaces s->array. Tasks that then share an output file append to it. */
+void rerun_select_tasks(struct job_spec *s, const char *array, struct text *notes);
 /* Drops the conditions that can never be met, and points the others at reruns. */
 int rerun_keep_dependency(struct daemon *d, struct job_spec *s, struct text *notes, struct err *e);
 /*

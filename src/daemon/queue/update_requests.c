@@ -348,7 +348,7 @@ static int resubmission_spec(struct daemon *d, uint64_t id, json_t *change, bool
         return r;
     ret->begin_wall_us = 0;
     if (names_tasks)
-        replace(&ret->array, text_dup(array));
+        rerun_select_tasks(ret, array, notes);
     if (names_tasks || !array)
         (void)json_object_del(change, "array"); /* it may be absent */
     if (!json_object_size(change))

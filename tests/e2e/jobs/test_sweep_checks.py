@@ -18,13 +18,21 @@ def test_tasks_with_the_same_output_keep_all_results(divvy, box):
 
 @pytest.mark.slow
 def test_only_the_lines_of_a_batch_file_that_share_a_file_append(divvy, box):
+    (box.folder / "logs").mkdir()
     (box.folder / "own.log").write_text("earlier\n")
-    (box.folder / "jobs").write_text("-o all.log -- echo 1\n-o own.log -- echo 2\n-e .//./all.log -- sh -c 'echo 3 >&2'\n")
+    (box.folder / "jobs").write_text("-o all.log -- echo 1\n-o own.log -- echo 2\n-e .//logs/.././all.log -- sh -c 'echo 3 >&2'\n")
     done = divvy.run("submit", "--name", "turn", "-d", "singleton", "--batch", "jobs")
     assert done.stderr.count("all.log, so they append") == 1
     divvy.run("wait", *done.stdout.split())
     assert (box.folder / "all.log").read_text() == "1\n3\n"
     assert (box.folder / "own.log").read_text() == "2\n"
+
+
+def test_a_trial_that_is_resubmitted_with_more_tasks_keeps_all_results(divvy, box):
+    trial = divvy.submit("--wait", "--param", "seed=1..3", "--array", "0", "-o", "all.log", "--", "echo", "{seed}")
+    assert divvy.run("submit", "--again", trial, "--array", "1-9", check=False).returncode
+    assert "so they append" in divvy.run("submit", "--wait", "--again", trial, "--array", "1-2%1").stderr
+    assert (box.folder / "all.log").read_text() == "1\n2\n3\n"
 
 
 def test_only_shared_names_that_would_be_truncated_get_a_note(divvy):
@@ -48,7 +56,7 @@ def test_aftercorr_names_tasks_that_it_pairs_with_other_values(divvy):
 
 def test_doubtful_values_are_named_and_run_unchanged(divvy):
     for values, value in (("0.1，0.01,0.001", "0.1，0.01"), ("1-3,7", "1-3"), ("adam , sgd", "adam "), ("7,1 2", "1 2"),
-                          ("a.yaml,conf/*.yaml", "conf/*.yaml")):
+                          ("a.yaml,conf/*.yaml", "conf/*.yaml"), ("0.1:0.5:0.1,1", "0.1:0.5:0.1")):
         assert f"--param v: '{value}' " in said(divvy, "--param", f"v={values}", "--", "echo", "{v}")
     assert divvy.show(1)["params"] == {"v": "0.1，0.01"}
     for values in ("1e-3,1e-4", "[64,64],[128,128]", "2026-01-05,2026-02-05", "256-128,512-64", "a b,c d", "-1,1..3"):

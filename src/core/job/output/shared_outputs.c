@@ -30,15 +30,26 @@ static bool may_be_shared(const char *pattern)
     return !has_specifier(pattern, 'A') || !has_specifier(pattern, 'a');
 }
 
-/* Drops empty and "." components. */
+bool shared_outputs_possible(const struct job_spec *s)
+{
+    return may_be_shared(s->output) || may_be_shared(s->error);
+}
+
+/* Drops empty, "." and ".." components. Behind a link, a wrong match only makes a job append. */
 static void simplify_path(char *path)
 {
     char *to = path;
-    for (const char *at = path; *at; at++)
-        if (text_starts(at, "/./"))
+    for (const char *at = path; *at; at++) {
+        if (text_starts(at, "/../")) {
+            char *parent = memrchr(path, '/', (size_t)(to - path));
+            to = parent ? parent : path;
+            at += strlen("..");
+        } else if (text_starts(at, "/./")) {
             at++;
-        else if (!text_starts(at, "//"))
+        } else if (!text_starts(at, "//")) {
             *to++ = *at;
+        }
+    }
     *to = '\0';
 }
 
@@ -63,7 +74,10 @@ static bool visit_task(struct shared_outputs *o, const struct job_spec *s, unsig
                        uint32_t index, bool add)
 {
     auto_json json_t *values = job_params_values(s->params, index);
-    AUTO(task_command) struct job_command task = job_params_command(&s->command, values);
+    struct job_command names = s->command;
+    char *program[] = { (char *)"", NULL };
+    names.argv = program; /* the arguments can be long, and do not matter */
+    AUTO(task_command) struct job_command task = job_params_command(&names, values);
     const char *patterns[] = { task.output,
                                text_same(task.output, task.error) ? NULL : task.error };
     bool shared = false;
@@ -84,7 +98,7 @@ static bool visit_job(struct shared_outputs *o, const struct job_spec *s, unsign
 {
     AUTO(job_array) struct job_array tasks = { .indices = NULL };
     bool shared = false;
-    if (!may_be_shared(s->output) && !may_be_shared(s->error))
+    if (!shared_outputs_possible(s))
         return false;
     if (!s->array || job_array_parse(s->array, &tasks, NULL) < 0)
         return visit_task(o, s, number, 0, add);

@@ -21,6 +21,8 @@ struct shared_outputs {
         *first; /* the first file that a job would have truncated under another; NULL: none */
 };
 
+/* False if the job's ID, as in the default name, keeps its files apart from all others. */
+bool shared_outputs_possible(const struct job_spec *s);
 /* Adds the files of a job, or of all its array tasks. `number` tells it from the other jobs. */
 void shared_outputs_add(struct shared_outputs *o, const struct job_spec *s, unsigned number);
 /* True if another job or array task writes to one of the job's files. */
