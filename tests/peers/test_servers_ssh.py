@@ -126,3 +126,12 @@ def test_a_server_that_hangs_or_is_down_is_named(lab):
     lab.listeners["gpu01"].wait()
     done = lab.run("--host", "all", "submit", "--", "true")
     assert done.stdout == "gpu02:1\n" and re.search("skipped gpu01: .*Connection refused", done.stderr)
+
+
+def test_a_kept_run_survives_its_terminal_and_is_resumed(lab):
+    shown = lab.type("divvy --host gpu02 run --keep-on-hangup -- sh -c 'while echo tick; do sleep 0.2; done'; true",
+                     enough=lambda shown: "tick" in shown)
+    assert "divvy attach --resume gpu02:1" in shown
+    until(lambda: len(re.findall("Disconnected from user", (lab.box.folder / "gpu02.log").read_text())) == 2, "ssh has ended")
+    assert "tick" in lab.type("divvy attach --resume gpu02:1; true", enough=lambda shown: "tick" in shown)
+    assert lab["gpu02"].show(1)["state"] == "running"

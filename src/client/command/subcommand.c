@@ -318,6 +318,10 @@ static int explain(const struct parse *p, char *const *words, int at)
     const char *near = nearest_option(p->argp->options, word);
     bool submits = strcmp(s->subcommand, "submit") == 0 || strcmp(s->subcommand, "run") == 0;
     auto_free char *hint = submits ? hint_for_option(words, (size_t)at, near) : NULL;
+    const char *corrected = hint && s->hosts ? strstr(hint, p->name) : NULL;
+    if (corrected)
+        return subcommand_usage_error(s, "%.*s --host %s%s", (int)(strchr(corrected, ' ') - hint),
+                                      hint, s->hosts, strchr(corrected, ' '));
     if (hint)
         return subcommand_usage_error(s, "%s", hint);
     if (near)

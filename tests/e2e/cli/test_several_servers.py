@@ -32,6 +32,7 @@ def test_a_job_goes_to_the_free_server_and_its_id_leads_there(lab):
     assert lab.run("wait", "gpu02:1", check=False).returncode == 7
     assert lab.run("logs", "gpu02:1").stdout == f"{lab.box.folder}\n"
     assert json.loads(lab.run("--host", "gpu02", "show", "1", "--json").stdout)["state"] == "failed"
+    assert "divvy --host gpu02 submit --" in lab.run("--host", "gpu02", "submit", "--", "A=1", "true", check=False).stderr
     assert lab.run("why", "gpu02:9", check=False).returncode == 4
     assert lab.run("--host", "all", "run", "--gpus", "1", "--", "echo", "hello").stdout == "hello\n"
     lab.run("cancel", "gpu01:1")
@@ -232,7 +233,7 @@ def test_usage_adds_up_the_servers(lab):
     ("submit -d afterok:a:1:2 -- true", "name the server in every ID"),
     ("--host a,b submit --again 1", "name the server in every ID"),
     ("change 1 -d afterok:a:1", "only jobs of a"),
-    ("--host a submit --gpsu 1 -- true", "no option '--gpsu'"),
+    ("--host a submit --gpsu 1 -- true", "did you mean: divvy --host a submit --gpus 1 -- true"),
     ("show -- -oProxyCommand=x:1", "is not a"),
     ("--host all gpus", "no list of servers is saved"),
 ])

@@ -94,8 +94,10 @@ static void print_offer(struct session *s, const struct subcommand_syntax *synta
     if (command_line_find(&l, "wait"))
         s->own_failure = STATUS_DIVVY_FAILED;
     if (r->chdir_errno && needs_senders_directory(&l))
-        _exit(subcommand_usage_error(s, "it cannot use the directory %s: %s", r->request.cwd,
-                                     strerror(r->chdir_errno)));
+        _exit(subcommand_usage_error(s,
+                                     "it cannot use the directory %s: %s; work in a shared one, or "
+                                     "give --chdir an absolute path",
+                                     r->request.cwd, strerror(r->chdir_errno)));
     json_t *offer = json_object();
     int status = s->read_cluster_key(s);
     if (status == STATUS_OK)

@@ -101,6 +101,12 @@ static const char *hinted_id(const char *command)
     return isdigit((unsigned char)id[0]) && !server_id_name_length(id) ? word : NULL;
 }
 
+static bool hints_at_new_job(const char *command)
+{
+    const char *subcommand = next_word(command);
+    return text_starts(subcommand, "submit -") || text_starts(subcommand, "run -");
+}
+
 void server_ids_qualify_hints(struct text *t, const char *server)
 {
     if (text_same(server, SERVER_LOCAL))
@@ -108,11 +114,17 @@ void server_ids_qualify_hints(struct text *t, const char *server)
     auto_free char *all = text_take(t);
     const char *copied = all;
     for (const char *p = strstr(all, "divvy"); p; p = strstr(p + 1, "divvy")) {
-        const char *id = isspace((unsigned char)p[strlen("divvy")]) ? hinted_id(p) : NULL;
-        if (!id)
+        const char *end = p + strlen("divvy");
+        if (!isspace((unsigned char)*end))
             continue;
-        text_addf(t, "%.*s%s:", (int)(id - copied), copied, server);
-        copied = id;
+        const char *id = hinted_id(p);
+        if (id) {
+            text_addf(t, "%.*s%s:", (int)(id - copied), copied, server);
+            copied = id;
+        } else if (hints_at_new_job(p)) {
+            text_addf(t, "%.*s --host %s", (int)(end - copied), copied, server);
+            copied = end;
+        }
     }
     text_add(t, copied);
 }

@@ -22,7 +22,7 @@ bool server_ids_may_occur(char *const *words);
 int server_id_strip(char *id, struct server_list *servers, struct err *e);
 int server_ids_strip_dependency(char *dependency, struct server_list *servers, struct err *e);
 
-/* Adds the name to the IDs in commands that a server suggests, which here would mean other jobs. */
+/* Adds the name to the job commands that a server suggests, which would otherwise act here. */
 void server_ids_qualify_hints(struct text *t, const char *server);
 
 #endif
