@@ -25,7 +25,8 @@
 #define MEMORY_ENV "_SLURM_SPANK_OPTION_slice_gpu_mem"
 #define COMPONENTS_ENV "SLURM_DIVVY_COMPONENTS" /* srun always exports names with this prefix */
 #define DEVICES_ENV "DIVVY_SLURM_DEVICES"
-#define BIND_ENV "SLURM_DIVVY_BIND" /* index, uuid or none */
+#define SLICES_ENV "DIVVY_SLURM_SLICES" /* for cli_filter.lua: "JOB,mig:1g.10gb:2" */
+#define BIND_ENV "SLURM_DIVVY_BIND"     /* index, uuid or none */
 #define POLL_US 250000
 #define BUSY_S 10      /* prolog and epilog retry this long */
 #define REQUEUE_S 20   /* an unstarted batch job waits this long for divvyd */
@@ -70,6 +71,7 @@ struct job {
 struct step_options {
     struct request gres;
     unsigned tasks_per_device; /* --gpu-bind=single:N; 0: each task sees all devices */
+    unsigned devices_per_task; /* --gpu-bind=per_task:N; 0: likewise */
 };
 
 enum outcome { PENDING, READY, FAILED };

@@ -53,12 +53,11 @@ bool slurmctld_load_job(void *data)
 }
 
 /* "gpu:single:2" or "gres/gpu:verbose,single:2", perhaps among the bindings of other GRES. */
-static unsigned tasks_per_device(const char *tres_bind)
+static unsigned binding_count(const char *tres_bind, const char *kind)
 {
     const char *gpu = tres_bind ? strstr(tres_bind, "gpu:") : NULL;
-    const char *single = gpu ? strstr(gpu, "single:") : NULL;
-    return single && single < gpu + strcspn(gpu, "+;") ? (unsigned)strtoul(single + 7, NULL, 10)
-                                                       : 0;
+    const char *at = gpu ? strstr(gpu, kind) : NULL;
+    return at && at < gpu + strcspn(gpu, "+;") ? (unsigned)strtoul(at + strlen(kind), NULL, 10) : 0;
 }
 
 bool slurmctld_load_step(void *data)
@@ -74,7 +73,8 @@ bool slurmctld_load_step(void *data)
     for (uint32_t i = 0; r == SLURM_SUCCESS && i < msg->job_step_count; i++)
         if (msg->job_steps[i].step_id.job_id == step->job.id) {
             request_parse_tres(msg->job_steps[i].tres_per_node, &ret->gres);
-            ret->tasks_per_device = tasks_per_device(msg->job_steps[i].tres_bind);
+            ret->tasks_per_device = binding_count(msg->job_steps[i].tres_bind, "single:");
+            ret->devices_per_task = binding_count(msg->job_steps[i].tres_bind, "per_task:");
             return true;
         }
     return false;

@@ -89,17 +89,36 @@ static bool use_indexes(char visible[ANSWER_SIZE])
     return true;
 }
 
-/* Keeps one device, as --gpu-bind=single does with Slurm's own GPUs. */
+/* Keeps the task's devices, as --gpu-bind=single and per_task do with Slurm's own GPUs. */
 static void bind_task(spank_t sp, char visible[ANSWER_SIZE])
 {
     int task = 0;
     unsigned devices = count_devices(visible);
+    unsigned sharing = step->options.tasks_per_device ? step->options.tasks_per_device : 1;
+    unsigned count = step->options.devices_per_task ? step->options.devices_per_task : 1;
     spank_get_item(sp, S_TASK_ID, &task);
     char *own = visible;
-    for (unsigned n = (unsigned)task / step->options.tasks_per_device % devices; n; n--)
+    for (unsigned n = (unsigned)task / sharing * count % devices; n; n--)
         own += strcspn(own, ",") + 1;
-    own[strcspn(own, ",")] = '\0';
+    char *end = own + strcspn(own, ",");
+    while (--count && *end)
+        end += 1 + strcspn(end + 1, ",");
+    *end = '\0';
     memmove(visible, own, strlen(own) + 1);
+}
+
+/* With the job's ID, because a job that this task submits to a node without Divvy inherits it. */
+static void export_job_slices(spank_t sp)
+{
+    const struct request *all = &step->job.request;
+    char value[2 * sizeof *all] = "";
+    spank_unsetenv(sp, SLICES_ENV);
+    if (!all->slices || request_find_profile(all, BY_MEMORY) < all->profiles)
+        return;
+    text_append(value, sizeof value, "%u", step->job.id);
+    for (unsigned i = 0; i < all->profiles; i++)
+        text_append(value, sizeof value, ",mig:%s:%u", all->items[i].profile, all->items[i].count);
+    spank_setenv(sp, SLICES_ENV, value, 1);
 }
 
 /* Puts the shim of this step's share first, and drops any that it has inherited. False: too long. */
@@ -134,6 +153,7 @@ int slurm_spank_task_init(spank_t sp, int argc, char **argv)
     spank_unsetenv(sp, "SLURM_SPANK_" OPTION_ENV);
     spank_unsetenv(sp, "SLURM_SPANK_" MEMORY_ENV);
     spank_unsetenv(sp, COMPONENTS_ENV);
+    export_job_slices(sp);
     if (all_requests && !set_library_path(sp))
         _exit(1);
     spank_getenv(sp, "CUDA_VISIBLE_DEVICES", present, sizeof present);
@@ -143,6 +163,8 @@ int slurm_spank_task_init(spank_t sp, int argc, char **argv)
     if (inherited[0] && strcmp(present, inherited) == 0 && (only_divvys || strchr(present, '-'))) {
         spank_unsetenv(sp, "CUDA_VISIBLE_DEVICES");
         present[0] = '\0';
+        if (only_divvys)
+            spank_unsetenv(sp, "SLURM_GPUS_ON_NODE");
     }
     read_slices(visible);
     spank_getenv(sp, BIND_ENV, bind, sizeof bind);
@@ -159,17 +181,19 @@ int slurm_spank_task_init(spank_t sp, int argc, char **argv)
         dprintf(STDERR_FILENO,
                 "divvy: CUDA_VISIBLE_DEVICES keeps its UUIDs, because this step has "
                 "a slice beside another device, or can open GPUs that are not its own\n");
-    if (strcmp(step->job.request.items[0].profile, WHOLE_GPU) == 0) {
+    if (only_divvys || strcmp(step->job.request.items[0].profile, WHOLE_GPU) == 0) {
         char count[16];
         snprintf(count, sizeof count, "%u", count_devices(visible));
         spank_setenv(sp, "SLURM_GPUS_ON_NODE", count, 1); /* as Slurm does for its own */
     }
-    if (only_divvys && step->options.tasks_per_device)
+    bool binds_tasks =
+        step->options.tasks_per_device || (only_divvys && step->options.devices_per_task);
+    if (only_divvys && binds_tasks)
         bind_task(sp, visible);
     if (spank_setenv(sp, "CUDA_VISIBLE_DEVICES", visible, 1) != ESPANK_SUCCESS ||
         spank_setenv(sp, DEVICES_ENV, visible, 1) != ESPANK_SUCCESS)
         _exit(1);
-    if (none && indexed && !step->options.tasks_per_device)
+    if (none && indexed && !binds_tasks)
         spank_unsetenv(sp, "CUDA_VISIBLE_DEVICES");
     return 0;
 }
