@@ -73,7 +73,7 @@ MASKS = {
     r"\S+ s per measurement": "DURATION per measurement",
 }
 READS = re.compile(r"divvy (gpus|queue|why|show|status|health|doctor|shares|service show)\b")
-NEED_SLURM = ("docs/admin/cluster.md", "docs/admin/slurm.md")  # tests/slurm/test_plain_gpus.py runs their blocks
+NEED_SLURM = ("docs/admin/cluster.md", "docs/admin/slurm.md", "docs/admin/slurm-static-slices.md")  # tests/slurm runs their blocks
 QUICK = ("README.md", "docs/user/jobs.md")
 
 

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
+#include "slurm/conf/cli_filter.h"
 #include "slurm/conf/config_lookups.h"
 #include "slurm/conf/plugin/plugstack.h"
 #include "slurm/conf/site_policy.h"
@@ -17,6 +18,7 @@ void slurm_adoption_done(struct slurm_adoption *a)
     text_done(&a->node_lines);
     text_done(&a->gres_lines);
     text_done(&a->notes);
+    slurm_static_types_done(&a->types);
 }
 
 bool slurm_has_fixed_slices(const struct slurm_site *site)
@@ -106,6 +108,15 @@ static void add_node_line(struct text *t, const struct slurm_line *line, const c
     text_add(t, "\n");
 }
 
+/* NULL: they need no change. */
+static char *new_features(const struct slurm_site *s, const struct slurm_line *line,
+                          const char *gres, const struct slurm_static_types *types)
+{
+    auto_free char *sized = slurm_new_features(s, line, gres);
+    char *all = slurm_static_types_features(types, s, sized ? sized : slurm_node_features(s, line));
+    return all ? all : take_ptr(sized);
+}
+
 static void edit_node_line(const struct slurm_site *s, const struct slurm_line *line,
                            const char *chosen, const struct slurm_counts *counts, const char *kinds,
                            struct slurm_adoption *ret)
@@ -118,7 +129,7 @@ static void edit_node_line(const struct slurm_site *s, const struct slurm_line *
     auto_free char *gres = own[0] ? new_gres(old, listed, counts, kinds) : NULL;
     bool learns = others[0] && counts->kind[0] && slurm_gres_sum(old, "unit", NULL);
     auto_free char *theirs = learns ? slurm_room_gres_extend(old, kinds) : NULL;
-    auto_free char *features = gres ? slurm_new_features(s, line, gres) : NULL;
+    auto_free char *features = gres ? new_features(s, line, gres, &ret->types) : NULL;
     if (gres && slurm_gres_sum(gres, "mig", SLURM_WHOLE) < slurm_gres_sum(old, "mig", SLURM_WHOLE))
         text_add(&ret->notes,
                  "Pending jobs for mig:whole do not move: see docs/admin/cluster.md.\n");
@@ -199,22 +210,71 @@ static void edit_confinement(const struct slurm_site *s, struct slurm_adoption *
                               "files: jobs can then open only the GPUs that they request.\n");
 }
 
-static void edit_accounting(const struct slurm_site *s, const struct slurm_counts *counts,
-                            struct slurm_adoption *ret)
+static void edit_accounting(const struct slurm_site *s, struct slurm_adoption *ret)
 {
     if (!slurm_policy_has_database(&s->conf))
         return;
-    const char *tres = s->all_requests ? "gres/unit,gres/mig,gres/vram" : "gres/unit";
-    if (extend(s, "AccountingStorageTRES", "", tres, ret))
-        text_addf(&ret->notes,
-                  "Limits on gres/gpu do not cover slices. Add gres/unit to each of them with "
-                  "sacctmgr, at %u per GPU.\n",
-                  counts->gpu_units);
+    auto_free char *tres = slurm_policy_recorded_tres(s, &ret->types);
+    (void)extend(s, "AccountingStorageTRES", "", tres, ret); /* needs no note */
     for (size_t i = 0; i < s->conf.count; i++) {
         const struct slurm_line *line = &s->conf.lines[i];
-        auto_free char *weights = slurm_policy_billing_weights(line, counts->gpu_units);
+        auto_free char *weights =
+            slurm_policy_billing_weights(slurm_value(line, "TRESBillingWeights"), s, &ret->types);
         if (weights)
             set(ret, s->conf_name, line, "TRESBillingWeights", weights);
+    }
+}
+
+static void keep_static_types(const struct slurm_site *s, const char *nodes,
+                              struct slurm_adoption *ret)
+{
+    auto_free char *listed = listed_gpus(ret, s->node);
+    const struct slurm_gpu_change change = { nodes, listed };
+    slurm_static_types_parse(s->submit_script, &ret->types);
+    slurm_static_types_record(&ret->types, s, &change, &ret->notes);
+    slurm_static_types_update(&ret->types, s, &change);
+}
+
+static void disable_filter(const struct slurm_site *s, struct slurm_adoption *ret)
+{
+    AUTO(text) struct text kept = TEXT_INIT;
+    const struct slurm_line *line = slurm_find(&s->conf, "CliFilterPlugins");
+    auto_free char *plugins = text_dup(slurm_value(line, "CliFilterPlugins"));
+    for (char *rest = plugins, *word; (word = strsep(&rest, ","));)
+        if (!slurm_list_has("lua,cli_filter/lua", word))
+            text_addf(&kept, "%s%s", kept.len ? "," : "", word);
+    if (kept.len || line->count > 1)
+        set(ret, s->conf_name, line, "CliFilterPlugins", kept.buf);
+    else
+        slurm_edit(&ret->edits, line->file, line->line, "");
+}
+
+static void edit_filter(const struct slurm_site *s, uint32_t release, struct slurm_adoption *ret)
+{
+    const char *script = s->filter_script ? s->filter_script : "";
+    auto_free char *own = slurm_cli_filter_own_part(script);
+    bool wanted = slurm_static_types_any_translated(&ret->types);
+    bool only_divvys = script[0] && !own[0];
+    ret->types.has_filter = wanted && slurm_cli_filter_is_possible(&s->conf, release);
+    if (!wanted) {
+        if (only_divvys && slurm_cli_filter_is_enabled(&s->conf))
+            disable_filter(s, ret);
+    } else if (!ret->types.has_filter) {
+        text_add(&ret->notes,
+                 "This release of Slurm cannot send cli_filter.lua to configless machines, so the "
+                 "former "
+                 "static types work only in sbatch's --gres, --gpus and --gpus-per-node.\n");
+    } else if (extend(s, "CliFilterPlugins", "cli_filter/", "lua", ret)) {
+        text_add(
+            &ret->notes,
+            "Every machine that reads this slurm.conf now needs cli_filter.lua and Slurm's plugin "
+            "cli_filter_lua.so: without them, sbatch, salloc and srun fail. Distribute "
+            "cli_filter.lua first.\n");
+        if (own[0])
+            text_addf(&ret->notes,
+                      "%s is not in use now, and the patch activates it; if it is obsolete, remove "
+                      "it and make the patch again.\n",
+                      s->filter_name);
     }
 }
 
@@ -276,6 +336,8 @@ int slurm_adopt(const struct slurm_site *site, const struct slurm_host *host,
         r = check_shared(site, ret, e);
     if (r < 0)
         return r;
+    keep_static_types(site, host->name, ret);
+    edit_filter(site, host->release, ret);
     edit_nodes(site, host->name, counts, ret);
     (void)extend(site, "GresTypes", "", slurm_gres_types(counts), ret);
     edit_confinement(site, ret);
@@ -283,7 +345,7 @@ int slurm_adopt(const struct slurm_site *site, const struct slurm_host *host,
         (void)extend(site, "JobSubmitPlugins", "job_submit/", "lua", ret); /* needs no note */
         if (!slurm_policy_prolog_at_allocation(&site->conf))
             (void)extend(site, "PrologFlags", "", "Alloc", ret); /* likewise */
-        edit_accounting(site, counts, ret);
+        edit_accounting(site, ret);
         slurm_plugstack_adopt(site, host, ret);
     }
     return 0;

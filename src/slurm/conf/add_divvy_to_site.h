@@ -18,6 +18,7 @@
 #include "slurm/conf/check.h"
 #include "slurm/conf/line_edits.h"
 #include "slurm/conf/generate.h"
+#include "slurm/conf/static_types.h"
 
 struct slurm_adoption {
     struct slurm_edits edits; /* borrows file names from the site */
@@ -25,6 +26,8 @@ struct slurm_adoption {
     struct text gres_lines;   /* and of gres.conf */
     struct text notes;        /* consequences that the administrator should know, one per line */
     bool plain_gpus;          /* afterwards, some node has the GRES gpu */
+
+    struct slurm_static_types types; /* afterwards */
 };
 
 #define SLURM_ADOPTION_INIT                                                                        \

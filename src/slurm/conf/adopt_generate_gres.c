@@ -197,6 +197,12 @@ static void stop_detection(struct rewrite *w, struct text *added)
               "AutoDetect cannot follow changing slices, so the GPUs of %s are now listed. To keep "
               "their CPU affinity, add the Cores= that `slurmd -G` prints before the change.\n",
               w->nodes);
+    if (slurm_detection(w->look.site) == SLURM_DETECT_SLICES)
+        text_addf(
+            &w->ret->notes,
+            "Without AutoDetect, Slurm records no gres/gpuutil and gres/gpumem for jobs on %s, "
+            "not even on plain GPUs. divvy-exporter reports the use of each GPU.\n",
+            w->nodes);
 }
 
 int slurm_adopt_gres(const struct slurm_site *site, const char *nodes, struct slurm_adoption *ret,

@@ -31,6 +31,8 @@ void slurm_site_done(struct slurm_site *s)
     free(s->plugin_conf_name);
     free(s->submit_name);
     free(s->submit_script);
+    free(s->filter_name);
+    free(s->filter_script);
     *s = (struct slurm_site)SLURM_SITE_INIT;
 }
 
@@ -222,12 +224,11 @@ char *slurm_new_features(const struct slurm_site *s, const struct slurm_line *no
                          const char *gres)
 {
     struct text t = TEXT_INIT;
-    const char *old = slurm_node_value(s, node, "Features");
-    old = old && !slurm_value(node, "Feature") ? old : slurm_node_value(s, node, "Feature");
-    bool present = old && strstr(old, MEMORY_FEATURE);
+    const char *old = slurm_node_features(s, node);
+    bool present = strstr(old, MEMORY_FEATURE);
     bool wanted = (present || s->all_requests) && !s->leaving && slurm_gres_sum(gres, "gpu", NULL);
     unsigned gib = wanted ? smallest_plain_gib(s, gres) : 0;
-    auto_free char *own = text_fmt(MEMORY_FEATURE "%u", gib), *copy = text_dup(old ? old : "");
+    auto_free char *own = text_fmt(MEMORY_FEATURE "%u", gib), *copy = text_dup(old);
     if (gib ? slurm_list_has(old, own) : !present)
         return NULL;
     for (char *rest = copy, *word; (word = strsep(&rest, ","));)

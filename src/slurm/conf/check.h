@@ -26,6 +26,7 @@ struct slurm_site {
     struct slurm_lines conf, gres, cgroup, plugstack;
     char *conf_name, *gres_name, *cgroup_name, *plugstack_name; /* paths, for messages */
     char *submit_name, *submit_script; /* Divvy's Lua script; NULL: this host has no copy */
+    char *filter_name, *filter_script; /* cli_filter.lua; likewise */
     char *plugin_conf_name;            /* the file for the plugin's line (plugstack.h) */
     bool plugin_not_loaded;            /* this host's Slurm runs without Divvy's plugin */
     struct inventory inv;

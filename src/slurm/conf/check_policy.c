@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "slurm/conf/cli_filter.h"
 #include "slurm/conf/config_lookups.h"
 #include "slurm/conf/job_submit.h"
 #include "slurm/conf/site_policy.h"
@@ -65,15 +66,27 @@ static void slices_are_not_accounted(const struct slurm_rule_context *l)
 
 static void slices_are_not_billed(const struct slurm_rule_context *l)
 {
-    uint32_t units = gpu_units(l);
+    AUTO(slurm_static_types) struct slurm_static_types types = { .rows = NULL };
+    bool recorded =
+        slurm_list_has(slurm_conf_value(&l->site->conf, "AccountingStorageTRES"), "gres/unit:mem");
+    slurm_static_types_read(l->site, &types);
     for (size_t i = 0; i < l->site->conf.count; i++) {
         const struct slurm_line *line = &l->site->conf.lines[i];
-        auto_free char *weights = slurm_policy_billing_weights(line, units);
-        if (weights)
+        const char *old = slurm_value(line, "TRESBillingWeights");
+        auto_free char *weights = slurm_policy_billing_weights(old, l->site, &types);
+        if (!weights)
+            continue;
+        char *fix = text_fmt("TRESBillingWeights=%s\n%s", weights,
+                             recorded ? "" : "and add gres/unit:mem to AccountingStorageTRES");
+        if (strcasestr(old, "gres/unit"))
+            slurm_add_finding(l, SEVERITY_ADVICE, "padding_billed", CONF, line,
+                              text_dup("an exclusive job is also billed for the padding unit:none"),
+                              fix);
+        else
             slurm_add_finding(l, SEVERITY_TROUBLE, "not_billed", CONF, line,
                               text_dup("GPUs are billed here, but slices are free, also for "
                                        "fair-share"),
-                              text_fmt("TRESBillingWeights=%s", weights));
+                              fix);
     }
 }
 
@@ -119,6 +132,27 @@ static void script_is_outdated(const struct slurm_rule_context *l)
                       text_dup("apply the patch from: divvy slurm conf --diff"));
 }
 
+static void static_types_are_outdated(const struct slurm_rule_context *l)
+{
+    AUTO(slurm_static_types) struct slurm_static_types types = { .rows = NULL };
+    AUTO(text) struct text tables = TEXT_INIT;
+    const struct slurm_site *site = l->site;
+    slurm_static_types_read(site, &types);
+    slurm_static_types_add_lua(&tables, &types);
+    bool filters = slurm_cli_filter_is_enabled(&site->conf) && site->filter_script &&
+                   strstr(site->filter_script, tables.buf);
+    if (types.count && !strstr(site->submit_script, tables.buf))
+        slurm_add_finding(l, SEVERITY_TROUBLE, "static_types", site->submit_name, NULL,
+                          text_dup("the nodes or partitions have changed: requests for the types "
+                                   "of static slices can be refused or get the wrong GPU"),
+                          text_dup("apply the patch from: divvy slurm conf --diff"));
+    else if (types.has_filter && !filters)
+        slurm_add_finding(l, SEVERITY_TROUBLE, "cli_filter", site->filter_name, NULL,
+                          text_dup("the filter is missing, disabled or outdated: srun fails for "
+                                   "the types of former static slices"),
+                          text_dup("apply the patch from: divvy slurm conf --diff"));
+}
+
 static void preemption_can_be_in_vain(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at = slurm_find(&l->site->conf, "PreemptType");
@@ -131,8 +165,13 @@ static void preemption_can_be_in_vain(const struct slurm_rule_context *l)
 }
 
 slurm_rule *const slurm_policy_rules[] = {
-    slices_are_leased_late, slices_are_not_accounted,  slices_are_not_billed,
-    script_is_outdated,     preemption_can_be_in_vain, NULL,
+    slices_are_leased_late,
+    slices_are_not_accounted,
+    slices_are_not_billed,
+    script_is_outdated,
+    static_types_are_outdated,
+    preemption_can_be_in_vain,
+    NULL,
 };
 
 static void site_has_no_plain_gpus(const struct slurm_rule_context *l)

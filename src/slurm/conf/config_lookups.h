@@ -62,6 +62,20 @@ const char *slurm_node_value(const struct slurm_site *s, const struct slurm_line
 /* Gres= of a line of slurm.conf, or of the NodeName=DEFAULT before it; "" if there is none. */
 const char *slurm_node_gres(const struct slurm_site *s, const struct slurm_line *node);
 
+/* Likewise, its features. */
+const char *slurm_node_features(const struct slurm_site *s, const struct slurm_line *node);
+
+/* A setting of the whole site; "" if there is none. */
+const char *slurm_conf_value(const struct slurm_lines *conf, const char *key);
+
+/* A setting of a partition, or of the PartitionName=DEFAULT lines before it; "" if there is none. */
+const char *slurm_partition_value(const struct slurm_site *s, const struct slurm_line *partition,
+                                  const char *key);
+
+/* Is the node `name`, of the line `node`, in the partition, perhaps through a NodeSet? */
+bool slurm_partition_has_node(const struct slurm_site *s, const struct slurm_line *partition,
+                              const struct slurm_line *node, const char *name);
+
 /* Does a line of slurm.conf count this GRES, with this type unless it is NULL? */
 bool slurm_any_node_has(const struct slurm_lines *conf, const char *name, const char *type);
 

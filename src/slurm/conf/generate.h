@@ -22,6 +22,7 @@ struct slurm_host {
     bool plain_gpus;                /* some node of the site has the GRES gpu */
     bool all_requests;              /* the plugin gets requests=all (room_gres.h) */
     const struct slurm_lines *conf; /* the site's slurm.conf; may be NULL */
+    const struct slurm_static_types *types; /* static_types.h; may be NULL */
     /* Set if the site already defines these nodes (add_divvy_to_site.h); otherwise NULL. */
     const char *node_lines, *gres_lines, *gres_types;
 };

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "slurm/conf/config_lookups.h"
 #include "slurm/conf/site_policy.h"
+#include "slurm/conf/static_types.h"
 
 #define MARK "-- made by divvy slurm conf\n"
 #define GPU_UNITS "\nlocal gpu_units = "
@@ -70,14 +71,14 @@ static const char *token_end(const char *p)
 }
 
 /* Lua allows nothing after a top-level return, and Slurm's example script ends with one. */
-char *slurm_job_submit_chain(const char *script)
+const char *slurm_lua_tail(const char *script, const char *unless)
 {
     const char *tail = script;
     for (int depth = 0; *tail;) {
         auto_free char *token = text_fmt("%.*s", (int)(token_end(tail) - tail), tail);
         auto_free char *word = text_fmt(",%s,", token);
-        if (!text_starts(token, "--") && strstr(token, SLURM_SUBMIT_MODULE))
-            return text_dup(script);
+        if (unless && !text_starts(token, "--") && strstr(token, unless))
+            return NULL;
         if (depth == 0 && text_same(token, "return"))
             break;
         depth += (strstr(",function,do,if,repeat,", word) != NULL) -
@@ -86,6 +87,14 @@ char *slurm_job_submit_chain(const char *script)
     }
     if (*tail && tail > script && tail[-1] == '\n')
         tail--;
+    return tail;
+}
+
+char *slurm_job_submit_chain(const char *script)
+{
+    const char *tail = slurm_lua_tail(script, SLURM_SUBMIT_MODULE);
+    if (!tail)
+        return text_dup(script);
     return text_fmt("%.*s\ndofile(debug.getinfo(1, 'S').source:match('@(.*/)') .. '%s')\n%s",
                     (int)(tail - script), script, SLURM_SUBMIT_MODULE, tail);
 }
@@ -166,6 +175,7 @@ char *slurm_job_submit_script(const struct slurm_host *n, const struct slurm_cou
         gpu_means_whole(n, c) ? "true" : "false");
     slurm_policy_add_gpu_defaults(&t, n->conf);
     add_kinds(&t, n->conf, c, previous);
+    slurm_static_types_add_lua(&t, n->types);
     text_addf(&t, "\n%s", slurm_job_submit_functions);
     return text_take(&t);
 }

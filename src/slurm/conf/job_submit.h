@@ -4,7 +4,7 @@
  * It turns --slice and --gpu-mem into GRES, and adds the memory units (unit:mem) and the room
  * (room_gres.h) that Slurm schedules by. It
  * works as job_submit.lua, or loaded with dofile() at the end of a site's own script. A script is
- * the site's tables, followed by job_submit_functions.lua. Pure.
+ * the site's tables, followed by static_types.lua and job_submit_functions.lua. Pure.
  */
 #ifndef DIVVY_SLURM_CONF_JOB_SUBMIT_H
 #define DIVVY_SLURM_CONF_JOB_SUBMIT_H
@@ -33,6 +33,12 @@ bool slurm_job_submit_agrees(const char *script, const struct slurm_lines *conf,
 
 /* The memory units that a generated script charges for a profile; 0: it has no such profile. */
 uint32_t slurm_job_submit_units(const char *script, const char *profile);
+
+/*
+ * Where code can be appended to a Lua script: at its top-level return, or else its end. NULL: the
+ * code before that contains `unless`, which may be NULL.
+ */
+const char *slurm_lua_tail(const char *script, const char *unless);
 
 /* A site's script with a line that loads SLURM_SUBMIT_MODULE, if it had none. Caller frees. */
 char *slurm_job_submit_chain(const char *script);

@@ -254,15 +254,145 @@ local function rewrite(job, partitions, record)
   return record and change_cpus(job, record, fraction) or apply_per_gpu(job, partitions, slices, fraction)
 end
 
+-- Splits a constraint into the job's own part and the list of GPU models that Divvy has added.
+local function split_constraint(features)
+  local models = {}
+  local own = ('&' .. (features or '')):gsub('&(%(?' .. model_prefix .. '[^&]*)', function(model)
+    models[#models + 1] = model
+    return ''
+  end)
+  return own:sub(2), models
+end
+
+-- A change of the type keeps the job's own constraint, and a change of that keeps the GPU model.
+local function change_constraint(job, record, models)
+  local own, former = split_constraint(record.features)
+  if #models > 0 then
+    job.features = constrain(job.features or own, models)
+  elseif job.features and not job.tres_per_node and #former > 0 then
+    job.features = constrain(job.features, former)
+  end
+end
+
+-- Replaces the types of former static slices with mig. Returns a refusal, or nil.
+local function translate_types(job, record, models)
+  local function resolve(gpu_type) return slice_of(gpu_type, job.partition or record and record.partition) end
+  local of_node, node_rest = take_slices(job.tres_per_node, resolve, models)
+  local of_job, job_rest = take_slices(job.tres_per_job, resolve, models)
+  local of_task, task_rest = take_slices(job.tres_per_task, resolve, models)
+  local of_socket = take_slices(job.tres_per_socket, resolve, models)
+  local profile = next(of_node) or next(of_job) or next(of_task) or next(of_socket)
+  if not profile then return nil end
+  local shape = { nodes = given(job.min_nodes) or record and given(record.min_nodes),
+                  tasks = given(job.num_tasks), tasks_per_node = given(job.ntasks_per_node) }
+  local needs_filter = next(of_task) or not (job.script or record)
+  if next(of_socket) or given(job.ntasks_per_tres) then
+    return untranslatable
+  elseif needs_filter and not has_filter then
+    return 'write --slice ' .. profile .. ':COUNT, with the count for one node, instead of requesting it as gpu'
+  elseif record and next(of_task) and not shape.tasks then
+    return 'to change the slices of each task, also give NumTasks'
+  end
+  local refusal = spread(of_node, of_job, of_task, shape)
+  if refusal then return refusal end
+  if next(of_job) or next(of_task) then
+    job.min_nodes, job.max_nodes = shape.nodes, shape.nodes
+    job.tres_per_job, job.tres_per_task = job_rest, task_rest
+  end
+  if next(of_task) then job.num_tasks = shape.tasks end
+  if next(of_task) and shape.nodes > 1 then job.ntasks_per_node = shape.tasks_per_node end
+  if record and not job.tres_per_node then
+    local _, others = split(record.tres_per_node)
+    node_rest = table.concat(others, ',')
+  end
+  job.tres_per_node = with_slices(node_rest, of_node, gres)
+end
+
+-- The site's name for a profile: a former static type, at best of the job's GPU model.
+local function site_type(profile, features)
+  local first
+  for _, row in ipairs(static_types) do
+    if row.profile == profile then
+      if (features or ''):find(model_prefix .. row.model, 1, true) then return row.type end
+      first = first or row.type
+    end
+  end
+  return first or profile
+end
+
+-- The entries for gpu that stand for what a job requests from Divvy in other ways.
+local function as_gpus(job)
+  local counts, more, entries = {}, {}, {}
+  for entry in (job.tres_per_node or ''):gmatch('[^,;]+') do
+    local name, item = parse(entry)
+    if name == 'mig' then add(counts, item) end
+  end
+  for item in option(job, 'slice'):gmatch('[^,]+') do add(more, item) end
+  for profile, count in pairs(more) do counts[profile] = math.max(count, counts[profile] or 0) end
+  if not next(counts) and memory_of(job) then counts.whole = 1 end
+  for profile, count in pairs(counts) do
+    local gpu_type = profile == 'whole' and '' or site_type(profile, job.features) .. ':'
+    if count > 0 then entries[#entries + 1] = string.format('%sgpu:%s%d', gres, gpu_type, count) end
+  end
+  table.sort(entries)
+  return entries
+end
+
+-- Removes the entries `shown`. Those that the site has rewritten follow the job's `own` for gpu.
+local function without_shown(list, own, shown)
+  local kept, seen, rewritten = {}, 0, 0
+  list = ',' .. (list or '') .. ','
+  for _, entry in ipairs(shown) do
+    local first, last = list:find(',' .. entry .. ',', 1, true)
+    if first then list = list:sub(1, first) .. list:sub(last + 1) else rewritten = rewritten + 1 end
+  end
+  for entry in list:gmatch('[^,;]+') do
+    local is_gpu = gpu_request(entry)
+    if is_gpu then seen = seen + 1 end
+    if not is_gpu or seen <= own or seen > own + rewritten then kept[#kept + 1] = entry end
+  end
+  return table.concat(kept, ',')
+end
+
+-- Calls the site's function, which sees each slice as a gpu too. Its other changes stay.
+local function ask_site(site_function, job, ...)
+  if not site_function then return slurm.SUCCESS end
+  local shown, entries, own = as_gpus(job), {}, 0
+  if #shown == 0 then return site_function(job, ...) or slurm.SUCCESS end
+  for entry in (job.tres_per_node or ''):gmatch('[^,;]+') do
+    if gpu_request(entry) then own = own + 1 end
+    table.insert(entries, gpu_request(entry) and own or #entries + 1, entry)
+  end
+  table.insert(entries, own + 1, table.concat(shown, ','))
+  job.tres_per_node = table.concat(entries, ',')
+  local ran, result = pcall(site_function, job, ...)
+  job.tres_per_node = without_shown(job.tres_per_node, own, shown)
+  if not ran then error(result, 0) end
+  return result or slurm.SUCCESS
+end
+
+local function translate(job, partitions, record)
+  local models = {}
+  local refusal = translate_types(job, record, models)
+  if refusal then return refuse(refusal) end
+  if record then
+    change_constraint(job, record, models)
+  elseif #models > 0 then
+    job.features = constrain(job.features, models)
+    if job.prefer then job.prefer = constrain(job.prefer, models) end -- it replaces the constraint
+  end
+  return rewrite(job, partitions, record)
+end
+
 -- If this text follows a site's own script, the site's functions run first.
 local site_submit, site_modify = slurm_job_submit, slurm_job_modify
 
 function slurm_job_submit(job, partitions, ...)
-  local code = site_submit and site_submit(job, partitions, ...) or slurm.SUCCESS
-  return code ~= slurm.SUCCESS and code or rewrite(job, partitions)
+  local code = ask_site(site_submit, job, partitions, ...)
+  return code ~= slurm.SUCCESS and code or translate(job, partitions)
 end
 
 function slurm_job_modify(job, record, ...)
-  local code = site_modify and site_modify(job, record, ...) or slurm.SUCCESS
-  return code ~= slurm.SUCCESS and code or rewrite(job, nil, record)
+  local code = ask_site(site_modify, job, record, ...)
+  return code ~= slurm.SUCCESS and code or translate(job, nil, record)
 end

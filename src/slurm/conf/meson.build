@@ -1,13 +1,19 @@
-submit_functions = custom_target('job-submit-functions', output: 'job_submit_functions.c',
-  input: 'job_submit_functions.lua', command: [find_program('embed-lua'), '@OUTPUT@', '@INPUT@'])
+lua_functions = []
+foreach name : ['cli_filter', 'job_submit']
+  lua_functions += custom_target(name + '_functions', output: name + '_functions.c',
+    input: ['static_types.lua', name + '_functions.lua'],
+    command: [find_program('embed-lua'), '@OUTPUT@', name, '@INPUT@'])
+endforeach
 slurm_conf = static_library('slurm_conf',
-  submit_functions,
+  lua_functions,
   'add_divvy_to_site.c',
   'adopt_generate_gres.c',
   'check.c',
   'check_devices.c',
   'check_job_settings.c',
   'check_policy.c',
+  'cli_filter.c',
+  'config_lookups.c',
   'generate.c',
   'gres_list.c',
   'allocatable_gres_counts.c',
@@ -25,6 +31,8 @@ slurm_conf = static_library('slurm_conf',
   'room_gres.c',
   'site_policy.c',
   'site_read.c',
+  'static_types.c',
+  'static_types_record.c',
   dependencies: jansson_dep,
   kwargs: module)
 slurm_conf_dep = declare_dependency(link_with: slurm_conf,

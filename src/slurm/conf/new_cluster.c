@@ -113,7 +113,7 @@ static void add_partition(struct text *t, const struct slurm_new_cluster *c,
     uint64_t cpus = defaults.cpus_per_gpu;
     text_addf(t, "PartitionName=DEFAULT DefMemPerCPU=%" PRIu64 " TRESBillingWeights=GRES/gpu=%u%s",
               defaults.mib_per_cpu, c->gpu_units ? c->gpu_units : SLURM_GPU_UNITS,
-              c->gpu_units ? ",GRES/unit=1" : "");
+              c->gpu_units ? ",GRES/unit:mem=1" : "");
     if (cpus > SLURM_GPU_UNITS) /* a slice's part is rounded up, and all slices must fit */
         cpus -= cpus % SLURM_GPU_UNITS;
     text_addf(t, " DefCpuPerGPU=%" PRIu64, cpus ? cpus : 1);

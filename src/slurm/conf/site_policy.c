@@ -4,39 +4,144 @@
 #include <string.h>
 #include <strings.h>
 
-#define GPU_WEIGHT "gres/gpu"
+#include "base/cleanup.h"
+#include "base/macros.h"
+#include "slurm/conf/allocatable_gres_counts.h"
+#include "slurm/conf/config_lookups.h"
 
-static const char *setting(const struct slurm_lines *conf, const char *key)
-{
-    const struct slurm_line *line = slurm_find(conf, key);
-    return line ? slurm_value(line, key) : "";
-}
+#define TYPED_GPU "gres/gpu:"
 
 bool slurm_policy_has_database(const struct slurm_lines *conf)
 {
-    return strcasestr(setting(conf, "AccountingStorageType"), "slurmdbd");
+    return strcasestr(slurm_conf_value(conf, "AccountingStorageType"), "slurmdbd");
 }
 
 /* Contain and X11 imply Alloc (slurm.conf(5)). */
 bool slurm_policy_prolog_at_allocation(const struct slurm_lines *conf)
 {
-    const char *flags = setting(conf, "PrologFlags");
+    const char *flags = slurm_conf_value(conf, "PrologFlags");
     return slurm_list_has(flags, "Alloc") || slurm_list_has(flags, "Contain") ||
            slurm_list_has(flags, "X11");
 }
 
-/* A site that bills GPUs only by type gets the weight of the first type. */
-char *slurm_policy_billing_weights(const struct slurm_line *line, uint32_t gpu_units)
+bool slurm_policy_enforces_limits(const struct slurm_lines *conf)
 {
-    const char *weights = slurm_value(line, "TRESBillingWeights");
-    if (!weights || strcasestr(weights, "gres/unit") || strcasestr(weights, "gres/mig"))
+    static const char *const words[] = { "limits", "safe", "all", "2" };
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (slurm_list_has(slurm_conf_value(conf, "AccountingStorageEnforce"), words[i]))
+            return slurm_policy_has_database(conf);
+    return false;
+}
+
+/* The next type of gpu in a list of TRES or weights, which `at` then follows; NULL: no more. */
+static char *next_type(const char **at)
+{
+    const char *entry = strcasestr(*at, TYPED_GPU);
+    if (!entry)
         return NULL;
-    const char *gpu = strcasestr(weights, GPU_WEIGHT "=");
-    gpu = gpu ? gpu : strcasestr(weights, GPU_WEIGHT ":");
-    const char *value = gpu ? strchr(gpu, '=') : NULL;
-    double weight = value ? strtod(value + 1, NULL) : 0;
-    return weight > 0 && gpu_units ? text_fmt("%s,GRES/unit=%g", weights, weight / gpu_units)
-                                   : NULL;
+    const char *type = entry + strlen(TYPED_GPU);
+    *at = type + strcspn(type, "=,");
+    return text_fmt("%.*s", (int)(*at - type), type);
+}
+
+static double weight_after(const char *weights, const char *key)
+{
+    const char *at = strcasestr(weights, key);
+    return at ? strtod(at + strlen(key), NULL) : 0;
+}
+
+static bool names_divvys_model(const struct slurm_site *site, const char *type)
+{
+    for (size_t i = 0; i < site->inv.gpu_count; i++) {
+        auto_free char *name = slurm_detected_name(&site->inv.gpus[i].gpu, NULL);
+        if (slurm_is_divvy_managed(site, &site->inv.gpus[i]) && strcasestr(name, type))
+            return true;
+    }
+    return false;
+}
+
+static uint32_t profile_units(const struct slurm_counts *counts, const char *profile)
+{
+    for (size_t i = 0; i < counts->count; i++)
+        if (text_same(counts->rows[i].name, profile))
+            return counts->rows[i].units;
+    return 0;
+}
+
+/* A price of 0 is none. */
+static void lower_price(double *price, double weight, uint32_t units)
+{
+    if (weight <= 0 || !units)
+        return;
+    if (*price <= 0 || weight / units < *price)
+        *price = weight / units;
+}
+
+/* The types of other models count only if nothing else gives a price. */
+static double unit_price(const char *weights, const struct slurm_site *site,
+                         const struct slurm_static_types *types)
+{
+    AUTO(slurm_counts) struct slurm_counts counts = { .all_requests = site->all_requests };
+    bool sums = !slurm_list_has(slurm_conf_value(&site->conf, "PriorityFlags"), "MAX_TRES");
+    double untyped = weight_after(weights, "gres/gpu="), price = 0, whole = 0, foreign = 0;
+    slurm_count_gres(&site->inv, &counts);
+    for (char *type; (type = next_type(&weights)); free(type)) {
+        auto_free char *profile = slurm_static_types_profile(types, type);
+        double typed = weight_after(weights, "=");
+        double weight = sums ? untyped + typed : MAX_OF(untyped, typed);
+        if (profile)
+            lower_price(&price, weight, profile_units(&counts, profile));
+        else if (names_divvys_model(site, type))
+            lower_price(&whole, weight, 1);
+        else
+            lower_price(&foreign, weight, counts.gpu_units);
+    }
+    lower_price(&price, whole > 0 ? whole : untyped, counts.gpu_units);
+    return price > 0 ? price : foreign;
+}
+
+char *slurm_policy_billing_weights(const char *weights, const struct slurm_site *site,
+                                   const struct slurm_static_types *types)
+{
+    if (!weights || strcasestr(weights, "gres/unit:"))
+        return NULL;
+    const char *padded = strcasestr(weights, "gres/unit=");
+    if (padded) {
+        const char *value = padded + strlen("gres/unit");
+        return text_fmt("%.*s:mem%s", (int)(value - weights), weights, value);
+    }
+    double price = strcasestr(weights, "gres/mig") ? 0 : unit_price(weights, site, types);
+    return price > 0 ? text_fmt("%s,GRES/unit:mem=%g", weights, price) : NULL;
+}
+
+bool slurm_policy_bills_only_gpus(const char *weights)
+{
+    auto_free char *copy = text_dup(weights);
+    for (char *rest = copy, *entry; (entry = strsep(&rest, ","));) {
+        bool gpu = strcasestr(entry, "gres/gpu") || strcasestr(entry, "gres/unit");
+        if (gpu ? weight_after(entry, "=") < 1 : weight_after(entry, "=") > 0)
+            return false;
+    }
+    return strcasestr(weights, "gres/unit");
+}
+
+char *slurm_policy_recorded_tres(const struct slurm_site *site,
+                                 const struct slurm_static_types *types)
+{
+    AUTO(slurm_counts) struct slurm_counts counts = SLURM_COUNTS_INIT;
+    struct text t = TEXT_INIT;
+    const char *at = slurm_conf_value(&site->conf, "AccountingStorageTRES");
+    slurm_count_gres(&site->inv, &counts);
+    text_addf(&t, "gres/unit,gres/mig%s,gres/unit:mem", site->all_requests ? ",gres/vram" : "");
+    for (char *type; (type = next_type(&at)); free(type)) {
+        auto_free char *profile = slurm_static_types_profile(types, type);
+        if (!profile || !profile_units(&counts, profile))
+            continue;
+        auto_free char *tres = text_fmt("gres/mig:%s", profile);
+        if (!slurm_list_has(t.buf, tres))
+            text_addf(&t, ",%s", tres);
+    }
+    return text_take(&t);
 }
 
 struct gpu_defaults {

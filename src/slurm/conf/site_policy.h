@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-#include "slurm/conf/parser.h"
+#include "slurm/conf/static_types.h"
 
 /* Does the site have slurmdbd? Without it, Slurm refuses a GRES in AccountingStorageTRES. */
 bool slurm_policy_has_database(const struct slurm_lines *conf);
@@ -18,11 +18,24 @@ bool slurm_policy_has_database(const struct slurm_lines *conf);
 /* Does the prolog run on all nodes of a job when they are allocated? */
 bool slurm_policy_prolog_at_allocation(const struct slurm_lines *conf);
 
+/* Does it have slurmdbd, and apply the limits of its associations and QOS? */
+bool slurm_policy_enforces_limits(const struct slurm_lines *conf);
+
 /*
- * The TRESBillingWeights of `line`, with a weight for `unit` that makes `gpu_units` of them cost a
- * GPU. NULL: the line does not bill GPUs, or already bills slices. Caller frees.
+ * A value of TRESBillingWeights, with a weight for unit:mem: the lowest price of a unit among the
+ * types of this node's slices and GPUs. An exclusive job gets every count of its node, so neither
+ * the overlapping profiles nor the padding unit:none may have a weight. One for `unit` is renamed.
+ * NULL: `weights` is NULL, bills no GPUs, or needs no change. Caller frees.
  */
-char *slurm_policy_billing_weights(const struct slurm_line *line, uint32_t gpu_units);
+char *slurm_policy_billing_weights(const char *weights, const struct slurm_site *site,
+                                   const struct slurm_static_types *types);
+
+/* Do these weights bill nothing but GPUs and slices, and each at least 1? */
+bool slurm_policy_bills_only_gpus(const char *weights);
+
+/* What AccountingStorageTRES needs, so that slices can be billed and limited. Caller frees. */
+char *slurm_policy_recorded_tres(const struct slurm_site *site,
+                                 const struct slurm_static_types *types);
 
 /*
  * Appends the Lua table `per_gpu`: DefMemPerGPU and DefCpuPerGPU by partition, and those of the

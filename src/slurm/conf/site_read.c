@@ -145,6 +145,17 @@ static void read_submit_script(const char *dir, struct slurm_site *ret)
     }
 }
 
+static void read_filter_script(const char *dir, struct slurm_site *ret)
+{
+    const char *key = "cli_filter_lua_path=";
+    const char *named = strstr(slurm_conf_value(&ret->conf, "CliFilterParameters"), key);
+    const char *path = named ? named + strlen(key) : NULL;
+    ret->filter_name =
+        path ? text_fmt("%.*s", (int)strcspn(path, ","), path) : text_fmt("%s/cli_filter.lua", dir);
+    /* Most sites have none. */
+    (void)file_read(AT_FDCWD, ret->filter_name, FILE_MAX, &ret->filter_script, NULL, NULL);
+}
+
 static char *find_dir(const char *dir)
 {
     const char *conf = getenv("SLURM_CONF");
@@ -215,6 +226,7 @@ int slurm_site_read(const char *dir, const char *node, struct slurm_site *ret, s
         return err_set(
             e, r, "there is no slurm.conf in %s; specify Slurm's directory with --dir DIR", where);
     read_submit_script(where, ret);
+    read_filter_script(where, ret);
     const struct slurm_line *plug = slurm_find(&ret->conf, "PlugStackConfig");
     if (r == 0)
         r = read_optional(where, "gres.conf", (struct reader){ where, &ret->gres }, &ret->gres_name,

@@ -82,8 +82,8 @@ def test_slices_are_recorded_and_billed_like_gpus(box, etc):
         "NodeName=n\nPrologFlags=Contain\nAccountingStorageType=accounting_storage/slurmdbd\n"
         'AccountingStorageTRES=gres/gpu\nPartitionName=a TRESBillingWeights="CPU=1,GRES/gpu=64"\n'
         "PartitionName=b TRESBillingWeights=CPU=1\n")})
-    assert {"PrologFlags=Contain", "AccountingStorageTRES=gres/gpu,gres/unit",
-            "PartitionName=a TRESBillingWeights=CPU=1,GRES/gpu=64,GRES/unit=8",
+    assert {"PrologFlags=Contain", "AccountingStorageTRES=gres/gpu,gres/unit,gres/mig,gres/unit:mem",
+            "PartitionName=a TRESBillingWeights=CPU=1,GRES/gpu=64,GRES/unit:mem=8",
             "PartitionName=b TRESBillingWeights=CPU=1"} <= set(after["slurm.conf"].splitlines())
 
 

@@ -11,6 +11,12 @@
     - [test_remote_hosts, '"cancel", "1"), "--host works with gpus, queue and top; for more, log in: ssh gpu01"', '"reload"), "log in"']
     - [test_remote_hosts, '"a!b", "a\nb"):', '"a!b", "a\nb")[:0]:']
 
+- class: corrected
+  cause: A weight for GRES/unit also billed exclusive jobs for the padding, so new patches record and bill unit:mem.
+  replace:
+    - [test_slurm_diff, 'TRES=gres/gpu,gres/unit"', 'TRES=gres/gpu,gres/unit,gres/mig,gres/unit:mem"']
+    - [test_slurm_diff, 'GRES/unit=8', 'GRES/unit:mem=8']
+
 - class: wording
   cause: The log line of a lost job now has the form of all lines about a job's end.
   replace:

@@ -12,6 +12,12 @@
     - [test_srun, '"#SBATCH --chdir=/tmp', 'f"#SBATCH --chdir=/tmp -o {box.folder}/%x-%j.out -e {box.folder}/%x-%j.err']
 
 - class: corrected
+  cause: A weight for GRES/unit also billed exclusive jobs for the padding, so new patches record and bill unit:mem.
+  replace:
+    - [test_slurm_diff, 'TRES=gres/gpu,gres/unit"', 'TRES=gres/gpu,gres/unit,gres/mig,gres/unit:mem"']
+    - [test_slurm_diff, 'GRES/unit=8', 'GRES/unit:mem=8']
+
+- class: corrected
   cause: doctor exited with 10 for mere advice, on servers for which 0.2.0 exited with 0.
   replace:
     - [test_doctor, '10 if found else 0', '0 if all(one["advice"] for one in found.values()) else 10']

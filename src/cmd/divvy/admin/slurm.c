@@ -39,6 +39,10 @@ static int check(const struct session *s, const struct slurm_args *c)
     slurm_site_check_files(&site, root);
     if (slurm_check(&site, &found, &e) < 0)
         return subcommand_fail(s, &e);
+    AUTO(slurm_static_types) struct slurm_static_types types = { .rows = NULL };
+    slurm_static_types_read(&site, &types);
+    slurm_check_limits(&site, &types, &found);
+    findings_finalize(&found, false);
     if (s->json) {
         json_t *j = json_object();
         json_put(j, "findings", findings_json(&found));

@@ -41,6 +41,16 @@ int slurm_diff(const struct slurm_site *site, const struct slurm_adoption *a,
 /* Prints the patch that removes Divvy from `host`, likewise. Changes `site->inv`. */
 int slurm_diff_removal(struct slurm_site *site, const struct slurm_host *host, struct err *e);
 
+/*
+ * Adds a finding for each limit that misses or blocks this node's slices, or one that the limits
+ * cannot be read. Runs sacctmgr if the site enforces limits. slurm.conf must define the node.
+ */
+void slurm_check_limits(const struct slurm_site *site, const struct slurm_static_types *types,
+                        struct findings *ret);
+
+/* Names on standard error the pending jobs for a type that is now translated. Runs squeue. */
+void slurm_note_waiting_jobs(const struct slurm_static_types *types);
+
 /* `divvy slurm sync`: updates Slurm's GRES counts after every MIG change, until terminated. */
 int slurm_sync(const struct session *s, const struct slurm_args *c);
 

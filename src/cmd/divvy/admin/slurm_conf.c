@@ -155,6 +155,18 @@ static int print_files(const struct session *s, const struct slurm_args *c,
     return status == STATUS_OK ? subcommand_print(&t) : status;
 }
 
+static void note_limits(const struct slurm_site *site, const struct slurm_static_types *types)
+{
+    AUTO(findings) struct findings found = FINDINGS_INIT;
+    slurm_check_limits(site, types, &found);
+    for (size_t i = 0; i < found.count; i++) {
+        const struct finding *x = &found.list[i];
+        subcommand_note("%s.%s%s", x->what, x->why ? " " : "", x->why ? x->why : "");
+        if (x->next) /* a note would wrap the command */
+            fprintf(stderr, "    %s\n", x->next[0]);
+    }
+}
+
 /* Without --diff, the files are generated from scratch if the site has none or lacks this node. */
 static int configure(const struct session *s, const struct slurm_args *c, struct slurm_site *site,
                      struct slurm_host *n)
@@ -177,10 +189,16 @@ static int configure(const struct session *s, const struct slurm_args *c, struct
     n->plain_gpus = a.plain_gpus;
     if (r == 0 && c->diff && !c->remove)
         r = slurm_diff(site, &a, n, &counts, &e);
+    if (r == 0 && !c->remove) {
+        note_limits(site, &a.types);
+        slurm_note_waiting_jobs(&a.types);
+    }
     if (c->diff)
         return r < 0 ? subcommand_fail(s, &e) : STATUS_OK;
     if (r < 0 && r != -ENOENT)
         subcommand_note("the site's files are not taken into account: %s", e.text);
+    if (a.types.count)
+        subcommand_note("only `divvy slurm conf --diff` keeps the types of static slices working");
     const struct slurm_line *types = slurm_find(&site->conf, "GresTypes");
     struct slurm_host with = *n;
     with.gres_types = types ? slurm_value(types, "GresTypes") : NULL;

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/subprocess.h"
 #include "cmd/divvy/admin/slurm.h"
+#include "slurm/conf/cli_filter.h"
 #include "slurm/conf/job_submit.h"
 #include "slurm/conf/remove_divvy_from_site.h"
 
@@ -94,6 +95,19 @@ static int diff_script(const char *dir, const char *name, const struct slurm_hos
     return r < 0 || ours ? r : diff_script(dir, SLURM_SUBMIT_MODULE, host, counts, e);
 }
 
+static int diff_filter(const struct slurm_site *site, const char *dir,
+                       const struct slurm_static_types *types, struct err *e)
+{
+    auto_free char *before = NULL;
+    if (!site->filter_script && !types->has_filter)
+        return 0;
+    int r = read_text(site->filter_name, &before, e);
+    if (r < 0)
+        return r;
+    auto_free char *after = slurm_cli_filter_script(before, types);
+    return print_diff(dir, site->filter_name, before, after[0] ? after : NULL, e);
+}
+
 static void warn_of_unused_script(const struct slurm_site *site, const char *dir)
 {
     auto_free char *path = text_fmt("%s/job_submit.lua", dir), *text = NULL;
@@ -128,11 +142,17 @@ int slurm_diff(const struct slurm_site *site, const struct slurm_adoption *a,
                        "%s is slurmd's copy, which lacks job_submit.lua; copy the controller's "
                        "configuration directory to this node, and name it with --dir",
                        dir);
-    int r = diff_edits(site, dir, &a->edits, e);
-    bool follows_plain_gpus = site->all_requests && site->submit_script &&
+    struct slurm_host patched = *host;
+    patched.types = &a->types;
+    patched.fixed_slices = a->types.fixed_slices;
+    int r = diff_filter(site, dir, &a->types, e); /* before slurm.conf names it */
+    if (r == 0)
+        r = diff_edits(site, dir, &a->edits, e);
+    bool translates_gpus = site->all_requests || a->types.count;
+    bool follows_plain_gpus = translates_gpus && site->submit_script &&
                               (!site->leaving || slurm_is_needed_elsewhere(site, host->name));
     if (r == 0 && (counts->units_max || follows_plain_gpus))
-        r = diff_script(dir, "job_submit.lua", host, counts, e);
+        r = diff_script(dir, "job_submit.lua", &patched, counts, e);
     if (r == 0 && counts->units_max)
         warn_of_unused_script(site, dir);
     for (const char *note = a->notes.buf; r == 0 && *note; note += strcspn(note, "\n") + 1)
