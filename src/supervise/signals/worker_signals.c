@@ -42,6 +42,7 @@ struct recipient {
 void worker_guard_done(struct worker_guard *g)
 {
     free(g->all);
+    held_pipes_done(&g->outputs);
     *g = (struct worker_guard){ .all = NULL };
 }
 
@@ -163,6 +164,16 @@ static bool find_readers(const struct worker_guard *g)
     return found;
 }
 
+static void hold_outputs(struct worker_guard *g)
+{
+    for (const struct recipient *r = g->all; r < g->all + g->count; r++)
+        for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++)
+            if (r->pipes[fd] && (r->handles || r->needed_us))
+                held_pipes_add(&g->outputs, r->process.pid, fd, r->pipes[fd]);
+    if (g->outputs.count)
+        g->poll_us = g->sent_us + POLL_US;
+}
+
 void worker_guard_signal(struct worker_guard *g, const struct tree *t,
                          const struct worker_signal *s, int64_t now_us)
 {
@@ -183,6 +194,8 @@ void worker_guard_signal(struct worker_guard *g, const struct tree *t,
             r->program = program_of(g, r);
     while (find_readers(g))
         continue;
+    if (s->ends_job)
+        hold_outputs(g);
     for (const struct recipient *r = g->all; r < g->all + g->count; r++)
         if (r->program || r->needed_us)
             g->poll_us = now_us + POLL_US;
@@ -303,6 +316,9 @@ void worker_guard_poll(struct worker_guard *g, int64_t now_us)
     g->poll_us = 0;
     if (now_us >= g->until_us)
         return;
+    held_pipes_poll(&g->outputs);
+    if (g->outputs.count)
+        g->poll_us = now_us + POLL_US;
     for (struct recipient *r = g->all; r < g->all + g->count; r++) {
         bool reader = r->needed_us && g->ends_job; /* otherwise the script may need it later */
         if (!r->program && !reader)

@@ -16,7 +16,7 @@
  * A program would also fail at its next line of output if `tee` died. The signal is therefore
  * deferred for a reader too: a process without a handler whose input is a pipe from the output of
  * a program with one, or of another reader. It gets the signal shortly after its writers have
- * exited, and only if the signal ends the job.
+ * exited, and only if the signal ends the job. For other readers, see held_pipes.h.
  *
  *     worker_guard_signal(&g, &tree, &(struct worker_signal){ SIGTERM, … }, now_us);
  *     if (g.poll_us && now_us >= g.poll_us) worker_guard_poll(&g, now_us);
@@ -25,6 +25,7 @@
 #define DIVVY_SUPERVISE_SIGNALS_WORKER_SIGNALS_H
 
 #include "supervise/process_tree.h"
+#include "supervise/signals/held_pipes.h"
 
 struct worker_signal {
     int signal;
@@ -37,10 +38,11 @@ struct worker_signal {
 struct worker_guard {
     struct recipient *all; /* of the last signal */
     size_t count, alloc;
+    struct held_pipes outputs;
     int signal;
     bool ends_job;
     int64_t sent_us, until_us;
-    int64_t poll_us; /* time of the next worker_guard_poll; 0: nothing is deferred */
+    int64_t poll_us; /* time of the next worker_guard_poll; 0: none is needed */
 };
 
 void worker_guard_done(struct worker_guard *g);

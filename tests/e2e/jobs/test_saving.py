@@ -217,6 +217,40 @@ def test_a_program_can_print_through_tee_while_it_saves(attempt, script):  # noq
     assert attempt.output("log") == "up\nsaved\n"
 
 
+SAVES_AFTER_ITS_LAUNCHER = """
+import os, signal, sys, time
+signal.signal(signal.SIGTERM, lambda *_: None)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+print("up", file=sys.stderr, flush=True)
+signal.sigwait([signal.SIGTERM])
+while os.path.exists(f"/proc/{sys.argv[1]}/fd/1"):
+    time.sleep(0.02)
+time.sleep(0.2)
+try:
+    for _ in range(int(sys.argv[2])):
+        os.write(1, b"saving\\n")
+    result = "saved"
+except BrokenPipeError:
+    result = "broken pipe"
+open("checkpoint", "w").write(result)
+"""
+CAPTURE = "import subprocess, sys; subprocess.check_output(sys.argv[1:])"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("script, result", [
+    ('loss=$("$0" -c "$1" $$ 10); touch next', "saved"),
+    (f'exec "$0" -c "{CAPTURE}" "$0" -c "$1" $$ 10', "saved"),
+    ('loss=$("$0" -c "$1" $$ 1000000); touch next', "broken pipe")], ids=["shell", "python", "never blocks"])
+def test_a_program_can_print_after_the_script_that_captures_its_output_has_died(attempt, script, result):  # noqa: F811
+    attempt.write("bash", "-c", script, sys.executable, SAVES_AFTER_ITS_LAUNCHER, kill_grace_us=HOUR).start()
+    attempt.says("up")
+    attempt.stop()
+    attempt.finish()
+    assert attempt.output("checkpoint") == result
+    assert not (attempt.work / "next").exists()
+
+
 @pytest.mark.slow
 def test_a_reader_that_outlasts_its_input_needs_no_sigkill(attempt):  # noqa: F811
     attempt.write("bash", "-c", '"$0" -c "$1" | { read -r line; echo "$line"; exec sleep 1000; }', sys.executable,
