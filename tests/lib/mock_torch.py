@@ -14,6 +14,7 @@ live = peak = most = 0
 device = 0  # the one that has the memory
 mutex = threading.RLock()
 driver = context = None
+hook_threads = set()
 
 
 def install(folder):
@@ -64,14 +65,21 @@ def empty_cache():
                 driver.cuMemFree_v2(block)
 
 
+def threads():
+    """_thread._count() would omit one that has not run yet."""
+    return set(os.listdir("/proc/self/task"))
+
+
 def init():
     global driver, context
     if "DIVVY_JOB_ID" in os.environ:
         driver, context = ctypes.CDLL("libcuda.so.1"), ctypes.c_void_p()
         assert not (driver.cuInit(0) or driver.cuDevicePrimaryCtxRetain(ctypes.byref(context), 0))
         driver.cuCtxSetCurrent(context)
+    before = threads()
     for function in queued:
         function()
+    hook_threads.update(threads() - before)
 
 
 def step(mib):
@@ -95,6 +103,5 @@ def wait(condition):
 
 def wait_for_checks():
     """Returns when the hook has looked at the present state, or its thread has ended."""
-    import _thread
     before = calls.count("stats")
-    wait(lambda: calls.count("stats") > before + 2 * device_count() or not _thread._count())
+    wait(lambda: calls.count("stats") > before + 2 * device_count() or not hook_threads & threads())
