@@ -260,8 +260,30 @@ def load_hidden_sitecustomize():
         sys.modules.setdefault(__name__, this)
 
 
+def entries_behind_caller():
+    """If an earlier sitecustomize on the search path has run this file, returns the entries after this one."""
+    index = [os.path.abspath(entry) for entry in sys.path].index(HERE)
+    if index == 0 and __name__ == "sitecustomize":
+        return None
+    from importlib.machinery import PathFinder
+    is_called = __name__ != "sitecustomize" or PathFinder.find_spec("sitecustomize", sys.path[:index])
+    return sys.path[index + 1:] if is_called else None
+
+
+def run_next_sitecustomize(entries):
+    """An import would find the caller again."""
+    from importlib.machinery import PathFinder
+    from importlib.util import module_from_spec
+    spec = PathFinder.find_spec("sitecustomize", entries)
+    if spec and spec.loader:
+        spec.loader.exec_module(module_from_spec(spec))
+
+
+later_entries = quietly(entries_behind_caller)
 quietly(hide_source, sys._getframe().f_code)
 quietly(restore_path)
 quietly(install)
-if HERE not in sys.path:
+if later_entries is not None:
+    run_next_sitecustomize(later_entries)
+elif HERE not in sys.path and __name__ == "sitecustomize":
     load_hidden_sitecustomize()

@@ -194,3 +194,18 @@ def test_the_users_sitecustomize_still_runs_and_its_errors_show(box, python):
            "assert not any(entry.endswith('/hook') for entry in sys.path)", path=":own")
     own.write_text("import missing_module")
     assert "missing_module" in python("assert torch.cuda.queued", path=":own").stderr
+
+
+@pytest.mark.parametrize("name", ["sitecustomize", "next_sitecustomize"])
+def test_a_sitecustomize_that_runs_the_next_one_reaches_it_through_the_hook(box, python, name):
+    sources = {"last": "print('last')", "first": f"""
+        import importlib.machinery, importlib.util, sys
+        file = importlib.machinery.PathFinder.find_spec("sitecustomize", sys.path[1:]).origin
+        spec = importlib.util.spec_from_file_location("{name}", file)
+        spec.loader.exec_module(importlib.util.module_from_spec(spec))
+        print("first")"""}
+    for directory, source in sources.items():
+        (box.folder / directory).mkdir()
+        (box.folder / directory / "sitecustomize.py").write_text(textwrap.dedent(source))
+    done = python("init(), overflow(); assert 'empty_cache' in calls", PYTHONPATH="first:hook:last")
+    assert done.stdout == "last\nfirst\n" and "Error" not in done.stderr
