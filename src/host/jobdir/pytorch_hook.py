@@ -15,6 +15,7 @@ CONTEXT_BYTES = 512 << 20  # CUDA's own use, which PyTorch does not count
 SLACK = 1.25  # a cache that is this close to the tensors' peak would only be allocated again
 PERIOD_SECONDS = 0.1
 EXIT_WAIT_SECONDS = 5
+EXIT_POLL_SECONDS = 0.01
 CAPTURE_MODE_RELAXED = 2
 PEAKS_FILES = 64
 SPARE_OBJECTS = 10000  # far more than a check creates
@@ -86,6 +87,7 @@ class Watcher:
         self.get_threshold, self.set_threshold = get_threshold, set_threshold
         self.stderr = quietly(file_of, 2)
         self.cuda = self.pid = self.peaks = self.written = self.threshold = None
+        self.thread_path = None  # in /proc, once the thread has run; empty if it is unknown
         self.stopped = self.told = False
         self.tensors, self.reserved = {}, {}
 
@@ -142,12 +144,22 @@ class Watcher:
         finally:
             self.stopped = True
             self.lock.release()
+            self.join()
+
+    def join(self):
+        """A thread that only wakes during shutdown is killed too, and glibc aborts if it cannot load libgcc for that."""
+        for _ in range(int(EXIT_WAIT_SECONDS / EXIT_POLL_SECONDS)):
+            if self.thread_path is not None and not os.path.exists(self.thread_path):
+                return
+            self.sleep(EXIT_POLL_SECONDS)
 
     # ---- in its own thread ----
 
     def watch(self):
         try:
             self.defer_collection()
+            task = quietly(os.readlink, "/proc/thread-self")
+            self.thread_path = "/proc/" + task if task else ""
             share = int(os.environ["DIVVY_GPU_MEM_BYTES"]) if has_file("trim") else 0
             self.relax_capture_mode()
             while not self.stopped:

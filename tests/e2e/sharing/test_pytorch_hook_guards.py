@@ -96,6 +96,11 @@ def test_the_program_waits_for_a_trim_that_is_under_way(python, event):
     assert done.stdout == "0\n"
 
 
+def test_its_thread_has_ended_before_python_shuts_down(python):
+    done = python("import atexit; atexit.register(lambda: print(_thread._count())); init()")
+    assert done.stdout == "0\n"
+
+
 def test_a_forked_worker_does_not_report_its_parents_memory(box, python):
     python("""
         init(), step(900), step(1000), wait_for_checks()
