@@ -4,6 +4,7 @@ import concurrent.futures
 import os
 import pathlib
 import time
+import traceback
 from typing import NamedTuple
 
 import harness
@@ -83,7 +84,12 @@ def soak(configuration: str, scenes: list[Scene], logs: "pathlib.Path | None" = 
             futures.append(pool.submit(play, scene, configuration))
             time.sleep(SECONDS_BETWEEN_STARTS)
     for scene, future in zip(scenes, futures):
-        record, title = future.result(), f"{configuration}, {scene.name}"
+        title = f"{configuration}, {scene.name}"
+        if future.exception():
+            problems.append(f"{title}: broke off: {future.exception()!r}")
+            traceback.print_exception(future.exception())
+            continue
+        record = future.result()
         verdict = judge(record, scene.name)
         problems += [f"{title}: {problem}" for problem in verdict.problems]
         print(f"{title}: {record.samples[-1].time - record.samples[0].time:.0f} s, {len(record.jobs)} jobs, "
