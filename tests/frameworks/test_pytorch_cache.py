@@ -20,7 +20,8 @@ def test_six_tasks_complete_at_their_first_attempt_three_at_a_time(box, request,
     box.divvy.configure("gpus: {default: {pool: queue, mode: shared}}\nsoft_defaults: on\n")
     divvy = box.divvy.start()
     divvy.submit("--gpu-mem", size, "--array", "1-6", "--output", "out-%j", "--error", "err-%j", "--",
-                 "env", f"LD_PRELOAD={runtime}", "/usr/bin/python3", TRAIN, env={"PYTHONPATH": str(python_packages)})
+                 "env", "--unset=PYTHONDONTWRITEBYTECODE", f"LD_PRELOAD={runtime}", "/usr/bin/python3", TRAIN,
+                 env={"PYTHONPATH": str(python_packages)})
 
     def peaks(job):
         assert divvy.show(job)["state"] in ("pending", "starting", "running"), (box.folder / f"err-{job}").read_text()
