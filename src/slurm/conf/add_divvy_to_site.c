@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
-#include "slurm/conf/cli_filter.h"
+#include "slurm/conf/lua/cli_filter.h"
 #include "slurm/conf/config_lookups.h"
 #include "slurm/conf/plugin/plugstack.h"
 #include "slurm/conf/site_policy.h"

@@ -18,7 +18,7 @@
 #include "slurm/conf/check.h"
 #include "slurm/conf/line_edits.h"
 #include "slurm/conf/generate.h"
-#include "slurm/conf/static_types.h"
+#include "slurm/conf/lua/static_types.h"
 
 struct slurm_adoption {
     struct slurm_edits edits; /* borrows file names from the site */

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "slurm/conf/cli_filter.h"
+#include "slurm/conf/lua/cli_filter.h"
 #include "slurm/conf/config_lookups.h"
 #include "slurm/conf/job_submit.h"
 #include "slurm/conf/site_policy.h"

@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "slurm/conf/config_lookups.h"
 #include "slurm/conf/site_policy.h"
-#include "slurm/conf/static_types.h"
+#include "slurm/conf/lua/static_types.h"
 
 #define MARK "-- made by divvy slurm conf\n"
 #define GPU_UNITS "\nlocal gpu_units = "

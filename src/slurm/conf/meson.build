@@ -1,7 +1,7 @@
 lua_functions = []
 foreach name : ['cli_filter', 'job_submit']
   lua_functions += custom_target(name + '_functions', output: name + '_functions.c',
-    input: ['static_types.lua', name + '_functions.lua'],
+    input: ['lua/static_types.lua', 'lua' / name + '_functions.lua'],
     command: [find_program('embed-lua'), '@OUTPUT@', name, '@INPUT@'])
 endforeach
 slurm_conf = static_library('slurm_conf',
@@ -12,7 +12,7 @@ slurm_conf = static_library('slurm_conf',
   'check_devices.c',
   'check_job_settings.c',
   'check_policy.c',
-  'cli_filter.c',
+  'lua/cli_filter.c',
   'config_lookups.c',
   'generate.c',
   'gres_list.c',
@@ -31,8 +31,8 @@ slurm_conf = static_library('slurm_conf',
   'room_gres.c',
   'site_policy.c',
   'site_read.c',
-  'static_types.c',
-  'static_types_record.c',
+  'lua/static_types.c',
+  'lua/static_types_record.c',
   dependencies: jansson_dep,
   kwargs: module)
 slurm_conf_dep = declare_dependency(link_with: slurm_conf,

@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-#include "slurm/conf/static_types.h"
+#include "slurm/conf/lua/static_types.h"
 
 /* Does the site have slurmdbd? Without it, Slurm refuses a GRES in AccountingStorageTRES. */
 bool slurm_policy_has_database(const struct slurm_lines *conf);

@@ -12,8 +12,8 @@
  *
  * Pure.
  */
-#ifndef DIVVY_SLURM_CONF_STATIC_TYPES_H
-#define DIVVY_SLURM_CONF_STATIC_TYPES_H
+#ifndef DIVVY_SLURM_CONF_LUA_STATIC_TYPES_H
+#define DIVVY_SLURM_CONF_LUA_STATIC_TYPES_H
 
 #include "slurm/conf/check.h"
 #include "slurm/conf/gres_list.h"

@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "slurm/conf/config_lookups.h"
-#include "slurm/conf/static_types.h"
+#include "slurm/conf/lua/static_types.h"
 
 /* Can it stand in a record, and between quotes in Lua? */
 static bool is_recordable(const char *name)

@@ -5,10 +5,10 @@
  * gets it only while a static type is translated (static_types.h). The part is a marked block after
  * the site's own functions, not a second file, which a configless site would not distribute. Pure.
  */
-#ifndef DIVVY_SLURM_CONF_CLI_FILTER_H
-#define DIVVY_SLURM_CONF_CLI_FILTER_H
+#ifndef DIVVY_SLURM_CONF_LUA_CLI_FILTER_H
+#define DIVVY_SLURM_CONF_LUA_CLI_FILTER_H
 
-#include "slurm/conf/static_types.h"
+#include "slurm/conf/lua/static_types.h"
 
 extern const char slurm_cli_filter_functions[];
 

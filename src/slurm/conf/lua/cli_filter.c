@@ -1,4 +1,4 @@
-#include "slurm/conf/cli_filter.h"
+#include "slurm/conf/lua/cli_filter.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "slurm/conf/static_types.h"
+#include "slurm/conf/lua/static_types.h"
 
 #include <stdio.h>
 #include <stdlib.h>
