@@ -118,3 +118,12 @@ def test_the_panels_show_the_true_values(box, busy):
     held = 1 + 4 / 8 + 1 / 7 + (14 + 3) / 24  # each allocation's larger fraction, of compute or memory
     for title in "GPUs in use by account", "GPUs in use by jobs":
         assert rows(title) == [[(pytest.approx(held, rel=0.02),)]]
+    free, next_free = rows("GPU availability", "model", "profile")[:2]
+    assert [count for _, profile, count in free if profile == "whole" and count] == []
+    assert [count for model, profile, count in free if "H100" in model and profile == "1g.10gb"] == [3]
+    assert [wait for model, profile, wait in next_free if "H100" in model and profile == "1g.10gb"] == [0]
+    assert rows("Recent usage and fair-share target", "account")[1] == [(ME, 1)]
+    assert rows("Unhealthy GPUs and slices") == [[]]
+    box.machine.sim("fault", "gpu0", "xid:119")
+    until(lambda: rows("Unhealthy GPUs and slices", "gpu", "xid") == [[("0", "119", 1)]], "the fault is shown", every=0.5)
+    until(lambda: rows("Unavailable GPUs") == [[(1,)]], "its GPU is counted", every=0.5)
