@@ -10,6 +10,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/maintenance/windows.h"
+#include "daemon/maintenance/maintenance.h"
 
 #define LISTED_MAX 3 /* GPUs */
 
@@ -96,6 +97,10 @@ static bool add_obstacle(struct text *t, const struct daemon *d, const struct in
 {
     if (inventory_gpu_closed(c) != GPU_OPEN) {
         text_add(t, "accepts no jobs at present");
+        return true;
+    }
+    if (maintenance_covers(d, c->gpu.uuid)) {
+        text_add(t, "is being drained for maintenance");
         return true;
     }
     return add_booking(t, d, b, c->gpu.ordinal, now) || add_maintenance(t, c, b, now) ||

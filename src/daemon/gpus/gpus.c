@@ -651,7 +651,8 @@ static int set_pool(struct daemon *d, struct gpu_record *m, enum gpu_pool pool, 
         return r;
     m->row.pool = pool;
     m->lock_error[0] = '\0';
-    if (pool == POOL_QUEUE && m->row.quarantine[0])
+    bool removed = m->seen && !m->released && !gpus_is_listed(m);
+    if ((pool == POOL_QUEUE || removed) && m->row.quarantine[0])
         gpus_end_quarantine(d, m); /* the operator is assumed to have checked it */
     return 0;
 }

@@ -36,6 +36,8 @@ void gpus_release(struct daemon *d, char *const *uuids)
 {
     if (!uuids && !d->gpus->released_count)
         return;
+    if (!uuids)
+        d->gpus->compared = false; /* a reset has destroyed their slices, as a reboot does */
     gpus_release_at_start(d, uuids);
     driver_workers_replace(&d->gpus->children, d->child_options);
 }

@@ -1,12 +1,15 @@
 #include "daemon/maintenance/drain.h"
 
 #include "base/macros.h"
+#include "core/sched/overtime/overtime.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/maintenance/internal.h"
 
 /* The minute lets a job with `--time 1h` start. */
 #define SHORT_JOB_US (CLOCK_HOUR + CLOCK_MINUTE)
+/* The longest notice that a job gets if it is already in overtime (queue/overtime.c). */
+#define OVERTIME_NOTICE_US (10 * CLOCK_MINUTE)
 
 static const struct job *job_of(const struct daemon *d, const struct holder *h)
 {
@@ -19,25 +22,31 @@ static bool is_awaited(const struct daemon *d, const struct holder *h)
     return j ? !job_is_replica(&j->facts) : h->kind == HOLDER_LEASE;
 }
 
-/* A job in overtime has until the time in its warning. */
-static int64_t latest_end_us(const struct daemon *d, const struct holder *h)
+/* A job without --time has until its overtime, or until the time in its warning. */
+static int64_t latest_end_us(const struct daemon *d, const struct holder *h, struct now now)
 {
     const struct job *j = job_of(d, h);
     if (j && j->window_stop_us)
         return h->since_boot_us + j->window_stop_us;
-    return h->until_boot_us ? h->until_boot_us : INT64_MAX;
+    int64_t limit_us = h->until_boot_us ? h->until_boot_us : INT64_MAX;
+    if (!j || !job_has_overtime(&j->facts))
+        return limit_us;
+    int64_t overtime_us = sched_overtime_begins_us(d->sched, j->id);
+    int64_t stop_us = MAX_OF(overtime_us, now.boot_us + OVERTIME_NOTICE_US);
+    return MIN_OF(limit_us, stop_us);
 }
 
-static void add_holders(const struct daemon *d, const struct inventory_gpu *c,
-                        int64_t began_boot_us, struct drain *drain)
+static void add_holders(const struct daemon *d, const struct inventory_gpu *c, struct now now,
+                        struct drain *drain)
 {
+    int64_t began_boot_us = now.boot_us - (now.wall_us - d->maintenance->began_wall_us);
     const struct inventory_allocation *p;
     for (size_t i = 0; (p = inventory_allocation(c, i)); i++) {
         if (!is_awaited(d, &p->holder))
             continue;
         drain->waits = true;
         drain->admits |= p->holder.since_boot_us <= began_boot_us;
-        drain->ends_boot_us = MAX_OF(drain->ends_boot_us, latest_end_us(d, &p->holder));
+        drain->ends_boot_us = MAX_OF(drain->ends_boot_us, latest_end_us(d, &p->holder, now));
     }
 }
 
@@ -48,10 +57,9 @@ struct drain drain_observe(const struct daemon *d, struct now now)
     if (!m || m->phase != MAINTENANCE_DRAINING)
         return (struct drain){ .waits = false };
     struct drain drain = { .ends_boot_us = now.boot_us };
-    int64_t began_boot_us = now.boot_us - (now.wall_us - m->began_wall_us);
     for (size_t i = 0; i < inv->gpu_count; i++)
         if (maintenance_has(m, inv->gpus[i].gpu.uuid))
-            add_holders(d, &inv->gpus[i], began_boot_us, &drain);
+            add_holders(d, &inv->gpus[i], now, &drain);
     drain.closes_boot_us = MIN_OF(drain.ends_boot_us, now.boot_us + SHORT_JOB_US);
     if (drain.waits && drain.ends_boot_us != INT64_MAX) {
         int64_t wall_us = now.wall_us + (drain.ends_boot_us - now.boot_us);

@@ -247,6 +247,16 @@ static void report_hidden(struct maintenance *m)
     m->there = json_pack("[s]", t.buf);
 }
 
+/* It keeps running for the other GPUs, and takes part in a reset. */
+static void omit_fabric_manager(struct openers *h)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < h->count; i++)
+        if (h->list[i].listed || !text_same(h->list[i].name, "nv-fabricmanage"))
+            h->list[kept++] = h->list[i];
+    h->count = kept;
+}
+
 /* Checks the driver's process list and open device nodes, including those of jobs. */
 static bool any_openers(struct daemon *d)
 {
@@ -263,6 +273,8 @@ static bool any_openers(struct daemon *d)
         if (gpus_driver_error(d))
             seen.process_count = 0; /* the list is stale; open device nodes are still found */
         openers_find(d->paths.driver_root, &seen, NOT_AN_INSTANCE, &h);
+        if (m->partial)
+            omit_fabric_manager(&h);
         block = block || openers_first_blocking(&h);
         m->hidden = h.hidden > m->hidden ? h.hidden : m->hidden;
         add_openers(d, &c->last, &h, list);
@@ -416,6 +428,12 @@ static bool leaves_a_gpu_out(const struct daemon *d)
     return false;
 }
 
+/* A GPU that was removed and put in pool off would never return. */
+static bool is_forgotten(const struct gpu_record *c)
+{
+    return c->seen && !gpus_is_listed(c);
+}
+
 static int begin(struct daemon *d, const char *who, const struct maintenance_request *o,
                  struct err *e)
 {
@@ -426,7 +444,7 @@ static int begin(struct daemon *d, const char *who, const struct maintenance_req
                        m->who, maintenance_phase_name(m->phase));
     char **gpus = NULL;
     for (size_t i = 0; i < gpus_count(d); i++) {
-        bool named = !o->count;
+        bool named = !o->count && !is_forgotten(gpus_at(d, i));
         for (size_t k = 0; k < o->count; k++)
             named = named || o->gpus[k] == gpus_at(d, i)->row.ordinal;
         if (named && !gpus_at(d, i)->ignored)

@@ -56,6 +56,13 @@ static void on_version_result(struct daemon *d, const struct subprocess_result *
     m->checked = true;
 }
 
+static void advance(struct daemon *d, bool stops)
+{
+    struct maintenance *m = d->maintenance;
+    m->stopped = stops ? m->stopped + 1 : m->stopped - 1;
+    maintenance_save(d);
+}
+
 static void on_service_result(struct daemon *d, int r, const struct subprocess_result *end,
                               struct err *e)
 {
@@ -71,8 +78,13 @@ static void on_service_result(struct daemon *d, int r, const struct subprocess_r
         if (stops)
             return; /* retry: a running service would block the next phase */
     }
-    m->stopped = stops ? m->stopped + 1 : m->stopped - 1;
-    maintenance_save(d);
+    advance(d, stops);
+}
+
+/* CUDA needs it on the other GPUs, and nvidia-smi(1) needs it to reset a single A100. */
+static bool must_keep_running(const struct maintenance *m, const char *service)
+{
+    return m->partial && strstr(service, "fabricmanager");
 }
 
 void maintenance_run_service(struct daemon *d, bool stop)
@@ -80,6 +92,10 @@ void maintenance_run_service(struct daemon *d, bool stop)
     struct err e = ERR_INIT;
     const struct maintenance *m = d->maintenance;
     const char *service = service_at(d, stop ? m->stopped : m->stopped - 1);
+    if (must_keep_running(m, service)) {
+        advance(d, stop);
+        return;
+    }
     char *const argv[] = { d->config.maintenance.command,
                            (char *)(uintptr_t)(stop ? "stop" : "start"), (char *)(uintptr_t)service,
                            NULL };

@@ -77,6 +77,7 @@ json_t *maintenance_to_json(struct daemon *d)
     json_put(j, "holders", there);
     int64_t ends_wall_us = drain_observe(d, clock_now()).ends_wall_us;
     json_put(j, "drained_by_wall_us", ends_wall_us ? json_integer(ends_wall_us) : json_null());
+    json_put(j, "bookings", windows_affected_bookings(d));
     json_put(j, "out", maintenance_quarantined_json(d));
     json_put(j, "planned", windows_to_json(d));
     json_put(j, "new", verified_models_pending(d));

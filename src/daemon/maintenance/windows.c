@@ -11,6 +11,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "daemon/maintenance/drain.h"
+#include "daemon/maintenance/maintenance.h"
 #include "daemon/store/recovery/restored_ids.h"
 #include "daemon/users/nss_lookup.h"
 #include "core/proto/maintenance_request.h"
@@ -18,6 +19,9 @@
 #include "daemon/store/key_value.h"
 
 #define META "maintenance windows"
+/* Assumed lengths, for listing the bookings that a maintenance affects. */
+#define WORK_US CLOCK_DAY
+#define UNLIMITED_DRAIN_US (6 * CLOCK_DAY)
 
 struct window {
     uint64_t id;
@@ -415,6 +419,23 @@ json_t *windows_to_json(const struct daemon *d)
         json_put_bool(j, "begun", w->from_wall_us <= now.wall_us);
         put_gpus(d, w, now, j);
         (void)json_array_append_new(list, j); /* 64 at most */
+    }
+    return list;
+}
+
+json_t *windows_affected_bookings(const struct daemon *d)
+{
+    struct now now = clock_now();
+    const struct inventory *inv = gpus_cached_inventory(d);
+    struct drain drain = drain_observe(d, now);
+    int64_t drained_us = drain.waits ? drain.ends_wall_us : now.wall_us;
+    if (!drained_us)
+        drained_us = now.wall_us + UNLIMITED_DRAIN_US;
+    json_t *list = json_array();
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu *c = &inv->gpus[i].gpu;
+        if (maintenance_covers(d, c->uuid))
+            d->windows->list_overlaps(d, c->ordinal, now.wall_us, drained_us + WORK_US, list);
     }
     return list;
 }

@@ -50,5 +50,7 @@ bool maintenance_windows_next_of(const struct daemon *d, const char *gpu_uuid, s
 void maintenance_windows_mark(struct daemon *d);
 /* The windows by start time, each with the jobs that may still be running then. */
 json_t *windows_to_json(const struct daemon *d);
+/* Describes the bookings that the maintenance in progress is likely to affect. */
+json_t *windows_affected_bookings(const struct daemon *d);
 
 #endif

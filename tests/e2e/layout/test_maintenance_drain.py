@@ -2,14 +2,14 @@
 import pytest
 
 from harness import on_terminal, until
-from layouts import apply, places
+from layouts import apply, opener, places
 from services import Services
 
 
-def start(box, gpus):
+def start(box, gpus, settings=""):
     """With the configuration that `divvy setup` writes."""
     box.machine.up(gpus)
-    box.divvy.configure(box.divvy.run("setup", "--print-config").stdout)
+    box.divvy.configure(box.divvy.run("setup", "--print-config").stdout + settings)
     divvy = box.divvy.start()
     divvy.run("pool", "all", "queue")
     return divvy
@@ -123,6 +123,7 @@ def test_the_other_gpus_work_during_the_maintenance_of_one(box, restart):
     divvy.run("maintenance", "end")
     assert [place for place in places(box) if place.startswith("gpu0")] == before
     assert not any(gpu["quarantine"] or gpu["reserved"] for gpu in divvy.json("gpus")["cards"])
+    assert divvy.ask("GET", "/v1/layout")[1]["gone"] == [], "no other program removed a slice"
     training.completes()
 
 
@@ -174,3 +175,51 @@ def test_services_and_jobs_follow_a_profile_that_the_new_driver_renames(box):
 def test_a_smaller_profile_of_another_model_is_no_rename(box):
     refused = start(box, "a100-80gb").run("submit", "--slice", "1g.11gb", "--", "true", check=False)
     assert refused.returncode != 0 and "1g.10gb" in refused.stderr
+
+
+def test_a_job_without_a_time_delays_the_announced_time_only_until_its_overtime(box):
+    divvy = start(box, "rtx4090:2")
+    job = Held(box, "first", "--gpus", "1").runs()
+    announced = divvy.json("maintenance", "begin", "--no-wait")["drained_by_wall_us"]
+    assert abs(announced - divvy.show(job.id)["start_wall_us"] - 86400e6) < 120e6
+
+
+def test_bookings_and_the_maintenance_name_each_other(box):
+    divvy = start(box, "rtx4090:2")
+    Held(box, "first", "--gpus", "1", "--time", "20h").runs()
+    book = ("book", "--gpus", "1", "--time", "2h", "--from")
+    divvy.run(*book, "now+5h")
+    divvy.run(*book, "now+120h")
+    said = divvy.run("maintenance", "begin", "--no-wait").stdout
+    assert "booking 1 for" in said and "booking 2" not in said
+    assert "drained for maintenance" in divvy.run(*book, "now+9h", check=False).stderr
+
+
+@pytest.mark.slow
+def test_fabric_manager_stops_only_for_a_maintenance_of_all_gpus(box):
+    calls, systemctl = box.folder / "calls", box.folder / "systemctl"
+    systemctl.write_text(f"#!/bin/sh\necho $1 $2 >> '{calls}'\n")
+    systemctl.chmod(0o755)
+    divvy = start(box, "a100-80gb:2", f"maintenance: {{services: [dcgm, nvidia-fabricmanager], command: '{systemctl}'}}\n")
+    box.machine.programs.append(opener(box, "nv-fabricmanager", "nvidia0"))
+    box.machine.programs.append(opener(box, "nv-fabricmanager", "nvidia1"))
+    divvy.run("maintenance", "begin", "gpu0")
+    divvy.run("maintenance", "end")
+    assert calls.read_text() == "stop dcgm\nstart dcgm\n"
+    divvy.run("maintenance", "begin", "--no-wait")
+    until(lambda: "nv-fabricmanage" in str(status(divvy)["holders"]), "the driver's release waits for it")
+    assert calls.read_text().endswith("stop nvidia-fabricmanager\n")
+
+
+@pytest.mark.slow
+def test_a_gpu_that_was_removed_on_purpose_spoils_no_later_maintenance(box):
+    divvy = start(box, "rtx4090:3")
+    divvy.run("maintenance", "begin", "gpu2")
+    divvy.stop()
+    box.machine.sim("down", "--force")
+    box.machine.up("rtx4090:2")
+    divvy.start()
+    assert "gpu2 stays out" in divvy.run("maintenance", "end", check=False).stdout
+    divvy.run("pool", "gpu2", "off")
+    divvy.run("maintenance", "begin")
+    assert "gpu0 and gpu1 are back" in divvy.run("maintenance", "end").stdout

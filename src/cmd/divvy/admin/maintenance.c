@@ -51,7 +51,7 @@ struct gpu_list {
 
 /* The response of /v1/maintenance. Strings and lists of strings are borrowed from `json`. */
 struct maintenance_view {
-    json_t *json, *holders;
+    json_t *json, *holders, *bookings;
     const char *phase, *who, *error;
     bool ending;
     int64_t drained_by_wall_us; /* 0: unknown */
@@ -99,6 +99,7 @@ static const struct json_row view_rows[] = {
     { "drained_by_wall_us", VIEW(drained_by_wall_us) },
     { "gpus", LIST(gpus.ordinals, gpus.count), JSON_REQUIRED },
     { "holders", VIEW(holders), JSON_REQUIRED, .max = INT32_MAX },
+    { "bookings", VIEW(bookings), .max = INT32_MAX },
     { "out", LIST(out, out_count), JSON_REQUIRED, .rows = out_rows },
     { "planned", LIST(planned, planned_count), JSON_REQUIRED, .rows = window_rows },
     { NULL },
@@ -219,6 +220,8 @@ static int show(const struct session *s, const struct maintenance_view *v)
     if (s->json)
         return subcommand_print_json(v->json);
     add_state(&t, v);
+    for (size_t i = 0; i < json_array_size(v->bookings); i++)
+        text_addf(&t, "  at risk: %s\n", json_string_value(json_array_get(v->bookings, i)));
     if (is_released(v))
         text_add(&t, "You can start your work now. Afterwards: divvy maintenance end\n");
     if (v->drained_by_wall_us)
