@@ -405,7 +405,7 @@ static void on_no_driver(void *ctx, const struct err *why)
     if (gpus_set_driver_error(d, why->text)) {
         log_line(LOG_WARN, "%s", why->text);
         gpus_changed(d); /* no GPU accepts jobs now */
-        if (!maintenance_in_progress(d))
+        if (!maintenance_driver_released(d) && !maintenance_versions_unchecked(d))
             notify_driver_lost(d->notify, why->text);
     }
     layouts_driver_gone(d);

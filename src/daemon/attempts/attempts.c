@@ -28,6 +28,7 @@
 #include "daemon/jobs/start_retries.h"
 #include "daemon/jobs/stop.h"
 #include "host/jobdir/pytorch_hook.h"
+#include "daemon/gpus/fault_quarantine.h"
 
 /* How long the end of an attempt may wait for a snapshot that shows its slices free. */
 #define CLEAR_WAIT_US (30 * CLOCK_SECOND)
@@ -430,7 +431,7 @@ static void quarantine_place(struct job *j, const char *why)
     auto_free char *words = text_fmt("#%s: %s", job_label(&j->facts).text, why);
     for (size_t i = 0; i < p->count; i++)
         if (i == 0 || strcmp(p->items[i].gpu_uuid, p->items[i - 1].gpu_uuid) != 0)
-            gpus_quarantine(j->daemon, p->items[i].gpu_uuid, words);
+            gpus_quarantine_for_fault(j->daemon, p->items[i].gpu_uuid, words);
 }
 
 /* Quarantines the job's GPUs if it was lost or its prolog or epilog failed. */

@@ -10,6 +10,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "core/gpu/gpu_address.h"
+#include "daemon/gpus/fault_quarantine.h"
 
 #define SETTINGS (KNOWN_COMPUTE_MODE | KNOWN_APP_CLOCKS)
 /* The driver frees memory shortly after a process exits. */
@@ -140,7 +141,7 @@ static bool memory_waits(struct job *j, int64_t waited_us)
         text_add(&why, " has ");
         text_add_size(&why, left);
         text_add(&why, " in use by no process; a GPU reset frees it");
-        gpus_quarantine(j->daemon, item->gpu_uuid, why.buf);
+        gpus_quarantine_for_fault(j->daemon, item->gpu_uuid, why.buf);
     }
     return false;
 }
@@ -193,7 +194,7 @@ static bool settings_wait(struct job *j, int64_t waited_us)
             auto_free char *why =
                 text_fmt("#%s changed its clocks or compute mode, and they could not be restored",
                          job_label(&j->facts).text);
-            gpus_quarantine(d, m->row.uuid, why);
+            gpus_quarantine_for_fault(d, m->row.uuid, why);
             continue;
         }
         waits = true;
@@ -265,7 +266,7 @@ void gpu_cleanup_on_restored(struct daemon *d, int code, const struct driver_res
         mark_unlocked(d, m->row.uuid);
     } else if (code < 0) {
         auto_free char *words = text_fmt("cleanup after a job: %s", why->text);
-        gpus_quarantine(d, what->uuid, words);
+        gpus_quarantine_for_fault(d, what->uuid, words);
     } else {
         take_restored(d, m, what);
     }

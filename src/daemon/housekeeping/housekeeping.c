@@ -15,6 +15,7 @@
 #include "host/jobdir/disk_full_reserve.h"
 #include "daemon/store/backup.h"
 #include "daemon/store/disk_reserve.h"
+#include "daemon/notify/notify.h"
 
 #define BURST_JOBS 64 /* spreads the cost of releasing memory and faulting it in again */
 #define TRIM_INTERVAL_US (10 * CLOCK_SECOND)
@@ -27,12 +28,19 @@ static void fill_spares(struct daemon *d)
         spare_files_fill(d->paths.jobs, d->housekeeping->spare_attempts);
 }
 
+static void report_full_disk(struct daemon *d)
+{
+    auto_free char *why =
+        text_fmt("the disk of %s is full; no job is accepted or started", d->paths.state);
+    log_line(LOG_ERROR, "%s", why);
+    notify_disk_full(d->notify, why);
+}
+
 static void log_disk_change(struct daemon *d)
 {
     bool full = disk_is_full(d->paths.state);
     if (full && !d->housekeeping->disk_full)
-        log_line(LOG_ERROR, "the disk of %s is full; no job is accepted or started",
-                 d->paths.state);
+        report_full_disk(d);
     else if (!full && d->housekeeping->disk_full)
         log_line(LOG_NOTE, "the disk of %s has free space again", d->paths.state);
     d->housekeeping->disk_full = full;

@@ -98,13 +98,33 @@ void notify_health(struct notify *n, const char *address, const char *state, con
     environment_add(env, "DIVVY_REASON", why);
 }
 
-void notify_driver_lost(struct notify *n, const char *why)
+/* Returns NULL as add_event does. */
+static char ***add_fault(struct notify *n, enum notification_kind kind, const char *why)
 {
     char ***env = add_event(n);
     if (!env)
-        return;
-    environment_add(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_DRIVER));
+        return NULL;
+    environment_add(env, "DIVVY_EVENT", notification_kind_name(kind));
     environment_add(env, "DIVVY_REASON", why);
+    return env;
+}
+
+void notify_driver_lost(struct notify *n, const char *why)
+{
+    add_fault(n, NOTIFICATION_DRIVER, why);
+}
+
+void notify_disk_full(struct notify *n, const char *why)
+{
+    add_fault(n, NOTIFICATION_DISK, why);
+}
+
+void notify_quarantine(struct notify *n, uint32_t ordinal, const char *why)
+{
+    auto_free char *address = text_fmt("gpu%" PRIu32, ordinal);
+    char ***env = add_fault(n, NOTIFICATION_QUARANTINE, why);
+    if (env)
+        environment_add(env, "DIVVY_SLICES", address);
 }
 
 void notify_replica_failed(struct notify *n, const char *service, uint32_t replica, const char *why)

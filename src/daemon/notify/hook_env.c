@@ -8,9 +8,10 @@
 
 const char *notification_kind_name(enum notification_kind kind)
 {
-    static const char *const words[] = { "start",    "end",          "requeue", "fault",  "idle",
-                                         "identity", "stranger",     "health",  "slices", "memory",
-                                         "service",  "time_warning", "driver" };
+    static const char *const words[] = { "start",  "end",        "requeue",  "fault",
+                                         "idle",   "identity",   "stranger", "health",
+                                         "slices", "memory",     "service",  "time_warning",
+                                         "driver", "quarantine", "disk" };
     return words[kind];
 }
 

@@ -38,6 +38,8 @@ enum notification_kind {
     NOTIFICATION_SERVICE,
     NOTIFICATION_TIME_WARNING,
     NOTIFICATION_DRIVER,
+    NOTIFICATION_QUARANTINE,
+    NOTIFICATION_DISK,
 };
 
 /* A job event. */
@@ -90,6 +92,10 @@ void notify_unmanaged(struct notify *n, const struct unmanaged_notification *s);
 void notify_health(struct notify *n, const char *address, const char *state, const char *why);
 /* The driver has become unavailable, or the cause of that has changed. */
 void notify_driver_lost(struct notify *n, const char *why);
+/* A fault has taken a GPU out of service, although its health is ok. */
+void notify_quarantine(struct notify *n, uint32_t ordinal, const char *why);
+/* The disk of the state directory has become full. */
+void notify_disk_full(struct notify *n, const char *why);
 /* Another program created ("found") or removed ("gone") slices. `slices` is comma-separated. */
 void notify_slices(struct notify *n, const char *state, const char *slices, const char *why);
 /* A replica of a service, or with `replica` 0 its endpoint, has failed and will start again. */

@@ -16,6 +16,7 @@
 #include "daemon/daemon.h"
 #include "core/metrics/daemon_metrics.h"
 #include "core/gpu/predict_step.h"
+#include "daemon/gpus/fault_quarantine.h"
 
 #define META_INTERRUPTED "interrupted_steps"
 
@@ -324,7 +325,7 @@ void reconfig_fill_placement(const struct daemon *d, const struct reconfig *c, s
 static void quarantine_gpus(struct daemon *d, const struct apply *a)
 {
     for (size_t i = 0; i < a->plan.count; i++)
-        gpus_quarantine(d, a->plan.steps[i].gpu_uuid, a->stuck);
+        gpus_quarantine_for_fault(d, a->plan.steps[i].gpu_uuid, a->stuck);
 }
 
 /* Records the outcome for its GPUs, so that the next plan takes it into account. */

@@ -36,6 +36,9 @@ class Webhook(http.server.BaseHTTPRequestHandler):
         accepted, refused = ANSWERS[chat]
         try:
             body = self.rfile.read(int(self.headers["Content-Length"])).decode()
+            if self.server.outages:
+                self.fail(self.server.outages.pop())
+                return
             self.server.messages.append(text_in(chat, json.loads(body)))
             status, answer = accepted
         except (KeyError, TypeError, ValueError):
@@ -44,6 +47,11 @@ class Webhook(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(answer.encode())
 
+    def fail(self, status):
+        """With None, the connection closes without a response."""
+        if status:
+            self.send_error(status)
+
     def log_message(self, *_):
         pass
 
@@ -51,6 +59,7 @@ class Webhook(http.server.BaseHTTPRequestHandler):
 class Site:
     def __init__(self, box, server):
         self.box, self.messages, self.port = box, server.messages, server.server_port
+        self.outages = server.outages
         self.hook = shutil.copy(harness.PROGRAMS / "divvy-notify", box.folder / "divvy-notify")
         self.hook.chmod(0o755)
         self.file = box.divvy.root / "etc/divvy/notify.conf"
@@ -70,7 +79,7 @@ class Site:
 @pytest.fixture
 def site(box):
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Webhook) as server:
-        server.messages = []
+        server.messages, server.outages = [], []
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         box.machine.up("a100-80gb:2")
         box.divvy.configure("")
@@ -147,3 +156,32 @@ def test_a_wrong_file_is_explained(site, content, cause):
     site.file.write_bytes(content)
     done = site.run("--test")
     assert done.returncode == 1 and cause in done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("outage", [None, 429, 503])
+def test_a_fault_outlasts_an_outage_of_the_chat_and_a_test_message_reports_it(site, outage):
+    site.outages += [outage] * 2
+    assert site.run("--test").returncode == 1
+    assert site.run(event="health", slices="gpu3", state="lost").returncode == 0
+    (text,) = site.messages
+    assert "gpu3 is lost" in text and "Delayed since" in text
+
+
+def test_a_gpu_that_keeps_overheating_hides_no_lost_one(site):
+    for state in ["degraded", "ok"] * 6:
+        site.run(event="health", slices="gpu0", state=state)
+    site.run(event="health", slices="gpu1", state="lost")
+    assert len(site.messages) == 11 and "gpu1 is lost" in site.messages[-1]
+
+
+@pytest.mark.slow
+def test_a_quarantine_is_reported_and_so_is_a_driver_that_fails_during_a_drain(site, box):
+    box.divvy.configure(f"cards: {{default: {{pool: queue}}}}\nevent_hook: '{site.hook}'\nepilog: /usr/bin/false\n")
+    divvy = box.divvy.start()
+    divvy.run("run", "--gpus", "1", "--gpu-type", "gpu1", "--", "true")
+    until(lambda: any("gpu1 is quarantined" in text for text in site.messages), "the GPU is reported")
+    divvy.wait_state(divvy.submit("--gpus", "1", "-o", "/dev/null", "--", "sleep", "600"), "running")
+    divvy.run("maintenance", "begin", "--no-wait")
+    box.machine.sim("answer", "all", "nvmlDeviceGetCount_v2=DRIVER_NOT_LOADED")
+    until(lambda: any("the driver is unavailable" in text for text in site.messages), "the driver is reported")

@@ -219,3 +219,15 @@ def test_an_update_that_needs_a_new_endpoint_is_refused_and_the_old_one_stays(bo
             with pytest.raises(harness.Failed, match="chat is unchanged.*no room left"):
                 change()
         assert request(port).status == 200
+
+
+@pytest.mark.slow
+def test_the_event_hook_learns_of_it(box, machine, disk):
+    hook, events = box.folder / "hook", box.folder / "events"
+    hook.write_text(f"#!/bin/sh\necho \"$DIVVY_EVENT: $DIVVY_REASON\" >> '{events}'\n")
+    hook.chmod(0o755)
+    events.touch()
+    box.divvy.configure(f"event_hook: '{hook}'\n")
+    box.divvy.start()
+    with exhausted(disk, "blocks"):
+        until(lambda: f"disk: the disk of {disk} is full" in events.read_text(), "the hook has run")

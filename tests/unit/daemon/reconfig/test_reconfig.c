@@ -6,6 +6,7 @@
 #include <cmocka.h>
 #include <errno.h>
 
+#include "daemon/gpus/fault_quarantine.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/reconfig/mode_services.h"
@@ -52,7 +53,7 @@ void gpus_claim_slice(struct daemon *of, const struct gpu_record *m, const struc
     (void)of, (void)m, (void)s, (void)job_id;
 }
 
-void gpus_quarantine(struct daemon *of, const char *uuid, const char *why)
+void gpus_quarantine_for_fault(struct daemon *of, const char *uuid, const char *why)
 {
     (void)of, (void)uuid, (void)why;
     around.quarantined++;
