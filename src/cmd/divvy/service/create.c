@@ -321,7 +321,8 @@ static const char start_doc[] =
     "Creates a service that keeps replicas of a server running.\vPresets complete the commands of "
     "vLLM, SGLang, TGI, TEI, Triton, Ollama and llama-server. Any other command says where the "
     "server must listen, with {port} (on 127.0.0.1) or {socket}.\n\n"
-    "  divvy service start chat --slice 2g.20gb --listen 8000 -- vllm serve MODEL\n"
+    "  divvy service start chat --slice 2g.20gb --listen 8000 \\\n"
+    "      -- vllm serve MODEL --max-model-len auto\n"
     "  divvy service start api --gpus 1 --ready /health -- ./serve --port {port}";
 
 int service_verb_start(struct session *s, int argc, char **argv)

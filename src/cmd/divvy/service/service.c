@@ -32,7 +32,7 @@ int subcommand_service(struct session *s, int argc, char **argv)
     static const struct verb_table table = {
         .summary = "Keeps replicas of an inference server running.",
         .example = "  divvy service start chat --replicas 3 --slice 2g.20gb --listen 8000 \\\n"
-                   "      --sleep-after 15m -- vllm serve MODEL",
+                   "      --sleep-after 15m -- vllm serve MODEL --max-model-len auto",
         .verbs = service_verbs,
         .synonyms = synonyms,
     };
