@@ -1,4 +1,6 @@
 /* Reasons why a job waits for a time window. */
+#include "core/gpu/gpu_model_match.h"
+#include "core/plan/earliest_start.h"
 #include "core/sched/blocked_capacity.h"
 
 static bool shares_gpu(const struct time_window *w, const struct placement *p)
@@ -54,6 +56,33 @@ static const struct time_window *drain_of_all(const struct sched *s, const struc
     return first;
 }
 
+static bool could_serve(const struct inventory *inv, uint32_t ordinal, const struct request *r)
+{
+    size_t at = gpu_index(inv, ordinal);
+    return at < inv->gpu_count && gpu_matches(&inv->gpus[at].gpu, r->gpu);
+}
+
+/* A kept place that the job would still lack once the running jobs have ended, or NULL. */
+static const struct time_window *place_in_the_way(struct sched *s, const struct inventory *inv,
+                                                  const struct entry *e, struct now now)
+{
+    const struct fit_query *q = e->group->query;
+    struct place_rules rules = replica_rules(s, inv, q, false, now);
+    if (!s->services.places || !place_fits_at(inv, &q->request, &rules, INT64_MAX - 1))
+        return NULL;
+    rules.reserved = reserved_capacity_of_windows(s, inv, e, now);
+    if (place_fits_at(inv, &q->request, &rules, INT64_MAX - 1))
+        return NULL;
+    for (size_t i = 0; i < s->windows.count; i++) {
+        const struct time_window *w = &s->windows.list[i];
+        if (!w->holder.place || time_window_is_place_for(w, query_window_user(q)))
+            continue;
+        if (could_serve(inv, w->kept.place.items[0].ordinal, &q->request))
+            return w;
+    }
+    return NULL;
+}
+
 const struct time_window *explain_find_window(struct sched *s, const struct inventory *inv,
                                               const struct entry *e, struct now now)
 {
@@ -64,8 +93,10 @@ const struct time_window *explain_find_window(struct sched *s, const struct inve
         return NULL;
     bool has_room = fits_beside_windows(s, inv, e, now);
     struct place_rules rules = replica_rules(s, inv, q, false, now);
-    if (place_request(inv, &q->request, &rules, &d.place, &d.plan, NULL) != PLACE_NOW)
-        return drain_of_all(s, inv, e, now);
+    if (place_request(inv, &q->request, &rules, &d.place, &d.plan, NULL) != PLACE_NOW) {
+        first = drain_of_all(s, inv, e, now);
+        return first ? first : place_in_the_way(s, inv, e, now);
+    }
     for (size_t i = 0; i < s->windows.count; i++) {
         const struct time_window *w = &s->windows.list[i];
         if (shares_gpu(w, &d.place) && (w->holder.kind == WINDOW_MAINTENANCE || !has_room) &&
