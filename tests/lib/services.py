@@ -21,6 +21,7 @@ from harness import PATIENCE, Failed, until
 
 SERVER = harness.BUILD / "tests/e2e/service_server"
 LINKS = 12
+GUIDE_QOS = "qos: {normal: {preempt: requeue}, serving: {priority: 10, preempts: [normal]}}\n"
 READY = {"http": "/health", "every": "0.1s", "timeout": f"{PATIENCE:.0f}s"}
 
 

@@ -121,7 +121,7 @@ struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
     bool long_job = long_jobs_counts(s, &s->all_long_jobs, c, job);
     struct request request = job_group_request(s, job);
     const struct window_user user = window_user_of(job);
-    struct fit_query *q = query_get(s, &request, &requested, long_job, &user, replica_new(job));
+    struct fit_query *q = query_get(s, &request, &requested, long_job, &user, replica_new(s, job));
     bool per_user = long_job && s->policy.long_jobs.spare_auto; /* see spare_demand.h */
     bool may_reorder = job->next_of_all || l->account->inside == ACCOUNT_POLICY_USERS;
     int64_t next_wall_us = may_reorder ? job->next_wall_us : 0;

@@ -2,6 +2,7 @@
 #include "core/sched/limit_counter.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/macros.h"
 #include "core/job/charge.h"
@@ -209,6 +210,39 @@ static void charge(struct limit_counter *m, const struct demand *job)
         m->slices[k] += slices_of(t, m->limits->slices[k].profile);
 }
 
+static void discharge(struct limit_counter *m, const struct entry *e)
+{
+    struct demand t = counted_by(m, demand_of_place(e->group, &e->run->place));
+    m->running--;
+    m->gpus -= t.gpus;
+    m->compute_ppm -= t.compute_ppm;
+    m->mem_ppm -= t.mem_ppm;
+    for (uint32_t k = 0; k < m->limits->slice_count; k++)
+        m->slices[k] -= slices_of(&t, m->limits->slices[k].profile);
+}
+
+static bool may_fill(const struct replica *r, const struct place_record *p)
+{
+    const struct replica *absent = p->entry.group->query->replica;
+    if (strcmp(r->user.holder.name, p->holder.name) == 0)
+        return r->number == absent->number;
+    return window_user_may_take_turn(&r->user, absent->user.owner, p->lent);
+}
+
+const struct limit_counter *limit_counter_seen_by(const struct job_group *sh,
+                                                  const struct limit_counter *m,
+                                                  struct limit_counter *scratch)
+{
+    const struct replica *r = sh->query->replica;
+    if (!r)
+        return m;
+    *scratch = *m;
+    for (const struct place_record *p = r->services->places; p; p = p->next)
+        if (p->limited && may_fill(r, p) && limit_counters_include(p->entry.group, m))
+            discharge(scratch, &p->entry);
+    return scratch;
+}
+
 static bool over(struct limit_excess *x, const struct limit_counter *m, enum limit_kind kind,
                  uint64_t used, uint64_t asks, uint64_t max)
 {
@@ -257,9 +291,21 @@ static bool check(const struct limit_counter *m, const struct demand *job, bool 
     return false;
 }
 
+static struct limit_excess check_replica(const struct job_group *sh, const struct demand *t)
+{
+    struct limit_excess x = { .counter = NULL };
+    struct limit_counter scratch;
+    for (uint32_t i = 0; i < sh->counter_count && !x.counter; i++)
+        if (check(limit_counter_seen_by(sh, sh->counters[i], &scratch), t, false, &x))
+            x.counter = sh->counters[i];
+    return x;
+}
+
 static struct limit_excess check_all(const struct job_group *sh, const struct demand *t, bool empty)
 {
     struct limit_excess x = { .counter = NULL };
+    if (sh->query->replica && !empty)
+        return check_replica(sh, t);
     for (uint32_t i = 0; i < sh->counter_count; i++)
         if (check(sh->counters[i], t, empty, &x))
             break;
@@ -384,13 +430,7 @@ void limit_counters_release(const struct entry *e)
             long_jobs_count_spread(m, p, -1);
         for (int of = 0; m->headroom && of < NODE_RESOURCES; of++)
             m->headroom->used.ppm[of] -= e->run->surplus.ppm[of];
-        struct demand t = counted_by(m, demand_of_place(sh, p));
-        m->running--;
-        m->gpus -= t.gpus;
-        m->compute_ppm -= t.compute_ppm;
-        m->mem_ppm -= t.mem_ppm;
-        for (uint32_t k = 0; k < m->limits->slice_count; k++)
-            m->slices[k] -= slices_of(&t, m->limits->slices[k].profile);
+        discharge(m, e);
     }
 }
 

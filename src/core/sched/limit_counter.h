@@ -79,6 +79,13 @@ struct limit_counter **limit_counters_find(struct sched *s, struct account *a, s
                                            const struct sched_job *job, uint32_t *ret_count);
 bool limit_counters_include(const struct job_group *sh, const struct limit_counter *m);
 /*
+ * The usage that a job of this group adds to: `m` itself, or a copy in `scratch` without the kept
+ * places (services/kept_places.h) that the job may fill.
+ */
+const struct limit_counter *limit_counter_seen_by(const struct job_group *sh,
+                                                  const struct limit_counter *m,
+                                                  struct limit_counter *scratch);
+/*
  * Checks whether a job of this group exceeds a limit on every placement, using its minimum demand.
  */
 struct limit_excess limit_counters_check(const struct job_group *sh);

@@ -29,7 +29,9 @@ static bool is_over(const struct sched *s, const struct limit_counter *m,
                     const struct job_group *sh)
 {
     uint64_t asks = MAX_OF(sh->query->need.compute_ppm, node_share_max(sh->node));
-    return m && asks && m->compute_ppm && m->compute_ppm + asks > s->soft_limit.max_ppm;
+    struct limit_counter scratch;
+    uint64_t used = m ? limit_counter_seen_by(sh, m, &scratch)->compute_ppm : 0;
+    return asks && used && used + asks > s->soft_limit.max_ppm;
 }
 
 /* True if the group waits for GPUs within its limits. Jobs that can never fit do not count. */

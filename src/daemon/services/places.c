@@ -79,7 +79,7 @@ const struct placement *replica_held_placement(const struct service *s, const st
 
 /* What the records with one number are doing. */
 struct number_use {
-    bool active, serving, has_job;
+    bool active, serving;
     bool holds;                   /* one has a placement */
     bool fills;                   /* and stays there, and that is as large as the place */
     const struct placement *next; /* that of the newest active one; NULL: it has none */
@@ -96,7 +96,6 @@ static struct number_use use_of(const struct service *s, const struct service_pl
         bool stays = j && j->state != JOB_ENDING; /* else jobs would count on its placement */
         use.active |= replica_is_active(r);
         use.serving |= r->state == REPLICA_READY || r->state == REPLICA_DRAINING;
-        use.has_job |= j != NULL;
         use.holds |= held != NULL;
         use.fills |= held && stays && placements_have_same_size(held, &p->placement);
         if (held && replica_is_active(r))
@@ -266,12 +265,12 @@ static void publish(struct service *s, struct now now)
         struct number_use use = use_of(s, p);
         bool kept = is_kept_free(s, p, &use);
         follow_charge(s, p, kept && !use.holds && !p->promised, now);
-        bool lent = is_lent(s, p);
         if (kept)
-            list[count++] = (struct kept_place){ .number = p->number,
-                                                 .placement = &p->placement,
-                                                 .lent = lent,
-                                                 .limited = !use.has_job && !lent };
+            list[count++] =
+                (struct kept_place){ .number = p->number,
+                                     .placement = &p->placement,
+                                     .lent = is_lent(s, p),
+                                     .limited = !use.holds && !is_taken(s, &p->placement) };
     }
     if (!count && !s->places_published)
         return;

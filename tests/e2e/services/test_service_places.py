@@ -3,10 +3,9 @@ import pytest
 
 from clocks import Clock
 from harness import until
-from services import Events, Services, free_port, request
+from services import GUIDE_QOS, Events, Services, free_port, request
 
 BATCH = ("--", "divvy-probe", "--seconds", "600")
-GUIDE_QOS = "qos: {normal: {preempt: requeue}, serving: {priority: 10, preempts: [normal]}}\n"
 KINDS = {"whole": ("rtx4090", "whole", {"gpus": 1}, ("--gpus", "1")),
          "slice": ("a100-80gb", "slices", {"slice": "7g.80gb"}, ("--slice", "1g.10gb")),
          "share": ("rtx4090", "shared", {"gpu_mem": "20G"}, ("--gpu-mem", "10G"))}
@@ -211,3 +210,64 @@ def test_a_personal_queue_gives_models_all_gpus_and_stops_none_for_a_job(box):
     before = [service.wait_ready(1)[0]["job"] for service in models]
     assert "running services" in box.divvy.run("why", train(box.divvy, "--gpus", "2")).stdout
     assert [ask(port, service.name).json()["job"] for service in models] == before
+
+
+ONE_GPU_EACH = "user_limits: {gpus: 1}\n"
+
+
+@slow
+def test_the_owners_urgent_job_does_not_use_up_their_limit_during_an_update(box):
+    chat = start_divvy(box, "rtx4090:2", site=ONE_GPU_EACH).apply(gpus=1)
+    chat.wait_ready(1)
+    job = train(box.divvy, "--gpus", "1", "--qos", "serving")
+    chat.run("restart", "--gap")
+    chat.wait_ready(1)
+    assert has_never_run(box.divvy, job)
+
+
+@slow
+def test_the_owners_job_does_not_use_up_their_limit_while_models_swap_or_back_off(box):
+    services, port = start_divvy(box, "rtx4090:2", site=ONE_GPU_EACH), free_port()
+    model(services, "chat", port).wait_ready(1)
+    job = train(box.divvy, "--gpus", "1", "--qos", "serving")
+    coder = model(services, "coder", port)
+    coder.wait_ready(1)
+    break_replica(coder)
+    assert ask(port, "chat").status == 200 and has_never_run(box.divvy, job)
+
+
+@slow
+def test_a_job_for_all_gpus_is_told_of_the_place_and_keeps_no_gpu_idle(box):
+    chat = start_divvy(box, "rtx4090:2").apply(gpus=1)
+    chat.wait_ready(1)
+    wide = train(box.divvy, "--gpus", "2")
+    break_replica(chat)
+    box.divvy.wait_state(train(box.divvy), "running")
+    until(lambda: "reserved for service chat" in box.divvy.run("why", wide).stdout, "the job is told why it waits")
+
+
+@slow
+def test_a_model_beyond_the_limit_keeps_no_place(box):
+    services, port = start_divvy(box, "rtx4090:2", site="services: {gpus: 2}\n"), free_port()
+    for name in "chat", "coder":
+        last = model(services, name, port)
+        last.wait_ready(1)
+    box.divvy.stop()
+    configure(box, site="services: {gpus: 1}\n")
+    box.divvy.start()
+    job = train(box.divvy)
+    last.set("crash")
+    box.divvy.wait_state(job, "running")
+    assert ask(port, "chat").status == 200
+
+
+@slow
+def test_an_update_completes_while_a_further_replica_waits_behind_a_job(box):
+    chat = start_divvy(box, "a100-80gb:1", "slices").apply(slice="2g.20gb", replicas=2)
+    chat.wait_ready(2)
+    box.divvy.wait_state(train(box.divvy, "--slice", "2g.20gb"), "running")
+    job = train(box.divvy, "--slice", "2g.20gb")
+    chat.run("scale", 3)
+    chat.run("restart")
+    chat.wait(lambda view: [r["version"] for r in view["replicas"] if r["state"] == "ready"] == [2, 2], "both are replaced")
+    assert has_never_run(box.divvy, job)

@@ -5,15 +5,6 @@
 
 #include "core/sched/internal.h"
 
-/* What the limits need to know of a place. Its window has the same holder. */
-struct place_record {
-    struct place_record *next;
-    struct window_holder holder;
-    struct entry entry; /* in no list; its group has no job */
-    struct running_job run;
-    bool lent, limited;
-};
-
 bool placements_have_same_size(const struct placement *a, const struct placement *b)
 {
     if (a->count != b->count)

@@ -18,7 +18,7 @@ struct kept_place {
     uint32_t number; /* of the replica that it is for; at least 1 */
     const struct placement *placement;
     bool lent;    /* the first replica of another service of the owner may start there */
-    bool limited; /* it counts against the owner's limits, as its replica would */
+    bool limited; /* it counts against the owner's limits, except for a replica that may fill it */
 };
 
 /*

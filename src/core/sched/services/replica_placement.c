@@ -8,13 +8,14 @@
 #include "core/sched/blocked_capacity.h"
 #include "core/sched/long_jobs.h"
 
-struct replica *replica_new(const struct sched_job *job)
+struct replica *replica_new(const struct sched *s, const struct sched_job *job)
 {
     if (!job_is_replica(&job->facts))
         return NULL;
     struct replica *r = mem_new(sizeof *r);
     *r = (struct replica){
         .user = { .holder.kind = WINDOW_SERVICE, .vacates = true, .owner = job->uid },
+        .services = &s->services,
         .job_id = job->id,
         .number = job->replica
     };

@@ -28,14 +28,17 @@
 #ifndef DIVVY_CORE_SCHED_SERVICES_REPLICA_PLACEMENT_H
 #define DIVVY_CORE_SCHED_SERVICES_REPLICA_PLACEMENT_H
 
+#include "core/sched/job_entry.h"
 #include "core/sched/services/replica_hints.h"
 #include "core/sched/windows/time_window.h"
 
 struct job_group;
+struct services;
 
 /* The part of a query that only a service's job has. Such a query is never shared. */
 struct replica {
-    struct window_user user; /* its holder is the service */
+    struct window_user user;         /* its holder is the service */
+    const struct services *services; /* the scheduler's */
     uint64_t job_id;
     uint32_t number; /* a running job with the same number is its predecessor */
     struct replica_hints hints;
@@ -46,7 +49,7 @@ struct replica {
 };
 
 /* Returns NULL for a job that belongs to no service. */
-struct replica *replica_new(const struct sched_job *job);
+struct replica *replica_new(const struct sched *s, const struct sched_job *job);
 void replica_free(struct replica *r);
 void replica_set_group_hints(struct job_group *sh, const struct replica_hints *hints);
 
@@ -123,6 +126,15 @@ struct services {
 void scheduled_replicas_update(struct sched *s, const struct inventory *inv, struct now now);
 
 /* ---- kept_places.c ---- */
+
+/* What the limits need to know of a place. Its window has the same holder. */
+struct place_record {
+    struct place_record *next;
+    struct window_holder holder;
+    struct entry entry; /* in no list; its group has no job */
+    struct running_job run;
+    bool lent, limited;
+};
 
 void kept_places_done(struct services *all);
 /* Ends the places that were kept for this replica, which has just started. */

@@ -108,8 +108,8 @@ bool time_window_is_place_for(const struct time_window *w, const struct window_u
 {
     if (!w->holder.place || !user || user->holder.kind != WINDOW_SERVICE)
         return false;
-    bool offered = user->in_turn || (w->lent && user->first_replica);
-    return (offered && user->owner == w->owner) || strcmp(w->holder.name, user->holder.name) == 0;
+    return window_user_may_take_turn(user, w->owner, w->lent) ||
+           strcmp(w->holder.name, user->holder.name) == 0;
 }
 
 static bool is_exempt(const struct time_window *w, const struct window_user *user)

@@ -93,6 +93,13 @@ bool time_windows_drop_kind(struct sched *s, enum window_kind kind);
 /* Makes the next update check the reservations, and look for earlier starts. */
 void time_windows_changed(struct sched *s);
 
+/* True if `user` may start in a place that another service of `owner` keeps. */
+static inline bool window_user_may_take_turn(const struct window_user *user, uid_t owner, bool lent)
+{
+    bool offered = user->in_turn || (lent && user->first_replica);
+    return offered && user->owner == owner;
+}
+
 /* True if the window is a kept place, and `user` may start there. */
 bool time_window_is_place_for(const struct time_window *w, const struct window_user *user);
 /* True if the window keeps a part of the placement. */
