@@ -319,7 +319,7 @@ bool service_keeps_place_for(const struct service *s, const struct replica *r)
     if (find_place(s, r->number, true))
         return true;
     const struct service_place *p = find_place(s, r->number, false);
-    return p && !use_of(s, p).holds;
+    return p && !use_of(s, p).holds && !is_taken(s, &p->placement);
 }
 
 int64_t service_place_kept_until_us(const struct service *s, const struct replica *r)

@@ -268,6 +268,21 @@ def test_an_update_completes_while_a_further_replica_waits_behind_a_job(box):
     box.divvy.wait_state(train(box.divvy, "--slice", "2g.20gb"), "running")
     job = train(box.divvy, "--slice", "2g.20gb")
     chat.run("scale", 3)
+    chat.set("crash", replica=1)
+    chat.wait_replica(1, "backoff")
+    chat.clear("crash", replica=1)
     chat.run("restart")
     chat.wait(lambda view: [r["version"] for r in view["replicas"] if r["state"] == "ready"] == [2, 2], "both are replaced")
+    assert has_never_run(box.divvy, job)
+
+
+@slow
+def test_replicas_that_all_fail_can_be_given_more_memory_than_one_place_has(box):
+    chat = start_divvy(box, mode="shared").apply(gpu_mem="7G", replicas=3)
+    chat.wait_ready(3)
+    job = train(box.divvy, "--gpu-mem", "7G")
+    chat.set("crash")
+    chat.wait(lambda view: {r["state"] for r in view["replicas"]} == {"backoff"}, "all back off")
+    chat.clear("crash")
+    chat.apply(gpu_mem="10G", replicas=2).wait_ready(2)
     assert has_never_run(box.divvy, job)

@@ -36,6 +36,9 @@ void replica_set_group_hints(struct job_group *sh, const struct replica_hints *h
     r->hints = *hints;
     r->user.lead_us = hints->lead_us;
     r->user.first_replica = hints->first;
+    /* A further replica would leave a sibling's successor without room, and so stall an update. */
+    bool further = !hints->first && !hints->next_in_line && !r->for_windows;
+    r->user.only_place = further ? r->number : 0;
     sh->leaf->next_groups -= sh->next_in_line;
     sh->next_in_line = hints->next_in_line && !hints->lowest_tier;
     sh->leaf->next_groups += sh->next_in_line;

@@ -133,6 +133,7 @@ struct entry *replica_probe_add(struct sched *s, const struct sched_job *job,
     e->group = job_group_get(s, l, job);
     e->group->jobs++;
     replica_set_group_hints(e->group, hints);
+    e->group->query->replica->user.only_place = 0; /* it stands for any number */
     return e;
 }
 

@@ -108,6 +108,8 @@ bool time_window_is_place_for(const struct time_window *w, const struct window_u
 {
     if (!w->holder.place || !user || user->holder.kind != WINDOW_SERVICE)
         return false;
+    if (user->only_place && user->only_place != w->number)
+        return false;
     return window_user_may_take_turn(user, w->owner, w->lent) ||
            strcmp(w->holder.name, user->holder.name) == 0;
 }

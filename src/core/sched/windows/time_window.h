@@ -39,12 +39,13 @@ struct window_user {
     int64_t lead_us;             /* and needs this long for that */
     struct node_need takes;      /* of its booking's CPUs and RAM (booking_need_taken) */
     bool ignores_bookings;
-    int64_t passes_us;  /* it fits between occurrences that are this far apart; 0: unknown */
-    int64_t nominal_us; /* windows that begin later after its start do not count; 0: all do */
-    bool first_replica; /* its service has no other on a GPU, so it may use a lent place */
-    bool in_turn;       /* in a forecast: the owner's other services have left their places */
-    uid_t owner;        /* of that service */
-    bool yields;        /* it has no --time, so neither do reservations behind such windows */
+    int64_t passes_us;   /* it fits between occurrences that are this far apart; 0: unknown */
+    int64_t nominal_us;  /* windows that begin later after its start do not count; 0: all do */
+    bool first_replica;  /* its service has no other on a GPU, so it may use a lent place */
+    bool in_turn;        /* in a forecast: the owner's other services have left their places */
+    uid_t owner;         /* of that service */
+    uint32_t only_place; /* the number of the one place of its service that it may use; 0: any */
+    bool yields;         /* it has no --time, so neither do reservations behind such windows */
 };
 
 struct time_window {
