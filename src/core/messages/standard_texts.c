@@ -29,7 +29,7 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_GPUS_RESERVED] = "{job?{items} could run it, but {items=1?is|are} reserved for "
                              "#{job}|the suitable GPUs are reserved for other jobs}",
     [REASON_NODE_RESERVED] =
-        "the free CPUs and RAM are reserved for {job?#{job}|scheduled replicas or a booking}",
+        "the free CPUs and RAM are reserved for {job?#{job}|a service or a booking}",
     [REASON_MAINTENANCE] = "gpu{gpu} {until?could run it, but maintenance {from>now?starts there "
                            "at {from:time}|lasts there until {until:time}}|is being drained for "
                            "maintenance{from>now?; only jobs that end by {from:time} start there}}",

@@ -157,8 +157,8 @@ static int64_t explain(struct service *s, const struct replica *r, struct now no
         return wall_time(r->retry_us, now);
     }
     const struct replica_runtime *run = replica_runtime(s, r);
-    if (r->state == REPLICA_DRAINING && (r->seen.beyond_limit || r->cause == CAUSE_YIELD))
-        text_add(t, r->seen.beyond_limit ? run->moves : "another service needs its place");
+    if (r->state == REPLICA_DRAINING && r->cause == CAUSE_YIELD)
+        text_add(t, "another service needs its place");
     if (r->state == REPLICA_WAITING)
         start_us = replica_explain_wait(s, r, t).expected_wall_us;
     else if (r->state == REPLICA_LOADING)
