@@ -25,6 +25,11 @@ pytest.register_assert_rewrite(*(module.stem for module in LIB.glob("*.py")))
 PR_SET_CHILD_SUBREAPER = 36
 
 
+def pytest_configure(config):
+    if os.environ.get("DIVVY_TEST_WAITING_JOB"):
+        config.pluginmanager.import_plugin("waiting_job")
+
+
 def pytest_sessionstart():
     crashes.prepare()
     if not host.has("initial PID namespace"):
