@@ -12,6 +12,7 @@ from harness import PATIENCE, until
 from host import require
 from separate_servers import Servers
 from services import free_port
+from terminal import Terminal
 
 pytestmark = pytest.mark.root
 AWKWARD = ["it's", 'a "b" \\\\ $HOME `id` (x) !! %s', "two\nlines", "", "模型"]
@@ -110,7 +111,7 @@ def test_a_run_ends_with_its_client(lab):
     running = lab.start("--host", "gpu02", "run", "--gpus", "1", "--", "sh", "-c", "echo ready; exec sleep 600")
     assert running.stdout.readline() == "ready\n"
     pending = lab.start("--host", "gpu02", "run", "--gpus", "1", "--", "true")
-    assert "#3" in pending.stderr.readline()
+    assert "gpu02:3 is waiting" in pending.stderr.readline()
     pending.send_signal(signal.SIGINT)
     assert pending.wait(PATIENCE) == 130
     lab["gpu02"].wait_state(3, "cancelled")
@@ -135,3 +136,44 @@ def test_a_kept_run_survives_its_terminal_and_is_resumed(lab):
     until(lambda: len(re.findall("Disconnected from user", (lab.box.folder / "gpu02.log").read_text())) == 2, "ssh has ended")
     assert "tick" in lab.type("divvy attach --resume gpu02:1; true", enough=lambda shown: "tick" in shown)
     assert lab["gpu02"].show(1)["state"] == "running"
+
+
+def test_a_users_ssh_settings_work_and_no_session_depends_on_a_command(lab):
+    master = lab.folder / "master"
+    lab.config.write_text(f"RemoteCommand tmux\nRequestTTY force\nControlMaster auto\nControlPath {master}\n"
+                          + lab.config.read_text())
+    job = lab.submit("--", "sh", "-c", "echo ready; sleep 600", hosts="gpu02")
+    following = lab.start("logs", "-f", job)
+    assert following.stdout.readline() == "ready\n"
+    assert not master.exists()
+    following.terminate()
+    lab.callback(lab.enter_context(subprocess.Popen([lab.folder / "ssh", "-NT", "gpu02"], stdin=subprocess.DEVNULL)).kill)
+    until(master.exists, "the user has logged in")
+    (lab.folder / "key.pub").unlink()  # no further login is possible
+    assert lab.run("--host", "gpu02", "run", "--", "echo", "shared").stdout == "shared\n"
+
+
+def test_an_interrupted_command_leaves_no_process_on_the_server(lab):
+    lab.occupy("gpu02")
+    root = str(lab["gpu02"].root)
+
+    def runs_there():
+        return harness.run("pgrep", "-f", f"divvy[-a-z]* --root {root} (wait|logs -f) 1$", check=False).stdout
+
+    for words in ("wait",), ("logs", "-f"):
+        command = lab.start("--root", root, *words, "gpu02:1")
+        until(runs_there, "the command runs on the server")
+        command.terminate()
+        until(lambda: not runs_there(), "it has ended there too")
+    assert lab["gpu02"].show(1)["state"] == "running"
+
+
+def test_a_suspended_run_leaves_the_keyboard_to_the_shell(lab):
+    script = (f"cd {lab.box.folder}; divvy --host gpu02 run -- sed -u s/^/job:/ | cat; "
+              "echo suspended; sleep 1; read line; echo shell:$line; fg")
+    terminal = Terminal(lab["gpu01"], "-mc", script, program=("bash",), **lab.env)
+    for keys, shown in ("a\n", "job:a"), ("\x1a", "suspended"), ("b\n", "shell:b"), ("c\n", "job:c"):
+        terminal.type(keys)
+        terminal.until(shown)
+    terminal.type("\x04")
+    assert terminal.end() == 0

@@ -111,11 +111,12 @@ static void report_waiting(const struct session *s, struct client *c, const stru
     if (s->json)
         return;
     job_format_pending(&t, v);
-    subcommand_note("%s", t.buf);
+    subcommand_note("%s%s", id_prefix("#"), t.buf + strlen("#"));
     if (v->state != JOB_PENDING)
         return;
     report_sooner(c, v);
-    if (v->request.kind != REQUEST_NOTHING)
+    bool is_remote = id_prefix_server(); /* DIVVY_JOB_ID may then be another server's number */
+    if (v->request.kind != REQUEST_NOTHING && !is_remote)
         report_enclosing_job(c);
 }
 

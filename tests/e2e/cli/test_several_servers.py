@@ -171,8 +171,34 @@ def test_silent_servers_are_given_up_and_get_no_job_later(lab):
 
 
 @slow
+def test_startup_files_get_no_input_and_cannot_pass_for_an_answer(lab):
+    lab.login("gpu01", 'timeout 0.3 cat >/dev/null; exec sh -c "$1"')
+    assert lab.submit("--hold", *JOB, hosts="gpu01") == "gpu01:1"
+    lab.login("gpu01", "exit 0")
+    for verb, status in ("cancel", 3), ("wait", 125):
+        done = lab.run(verb, "gpu01:1", check=False)
+        assert done.returncode == status and "gpu01: the login did not run the command" in done.stderr
+    lab.login("gpu01", "while echo waiting for the file server; do sleep 0.1; done")
+    assert "no answer" in lab.run("why", "gpu01:1", env={"DIVVY_HOST_TIMEOUT": "1"}, check=False).stderr
+
+
+@slow
+def test_a_time_of_day_is_in_the_time_zone_of_the_user(lab):
+    zone = {"TZ": "NPT-5:45"}
+    lab.run("change", lab.submit("--hold", *JOB, hosts="gpu01"), "--begin", "23:00", env=zone)
+    assert "23:00" in lab["gpu01"].run("show", "1", env=zone).stdout
+
+
+@slow
+def test_the_closing_notice_of_an_older_ssh_is_not_shown(lab):
+    lab.login("gpu01", r'''sh -c "$1"; printf 'a warning\r\nConnection to gpu01 closed.\r\n' >&2''')
+    shown = harness.on_terminal([lab.box.divvy.client, "--host", "gpu01", "queue"], {**lab.box.divvy.env, **lab.env})
+    assert "a warning" in shown and "closed" not in shown
+
+
+@slow
 def test_a_lost_answer_does_not_submit_the_job_again(lab):
-    lab.login("gpu01", 'sh -c "$1" | { head -n 1; cat >/dev/null; }; exit 255')
+    lab.login("gpu01", 'sh -c "$1" | { head -c 13; head -n 1; cat >/dev/null; }; exit 255')  # the start mark, the offer
     done = lab.run("--host", "all", "submit", "--hold", "--name", "once", *JOB, check=False)
     assert (done.returncode, done.stdout) == (3, "")
     assert "not known whether the job arrived" in done.stderr and "divvy --host gpu01 queue" in done.stderr

@@ -22,6 +22,18 @@ static void add_word(struct text *t, const char *word)
     text_add(t, "\"");
 }
 
+/* Times such as --begin 23:00 are those of the user's clock. */
+static void add_time_zone(struct text *t)
+{
+    const char *zone = getenv("TZ");
+    if (!zone)
+        return;
+    auto_free char *variable = text_fmt("TZ=%s", zone);
+    text_add(t, "export");
+    add_word(t, variable);
+    text_add(t, "; ");
+}
+
 unsigned hosts_screen_flags(const struct session *s)
 {
     return s->screen.tty && !s->json && isatty(STDERR_FILENO) ? SSH_TERMINAL : 0;
@@ -35,6 +47,7 @@ struct ssh_call *hosts_start(const struct session *s, struct ssh_group *g, const
     if (server) /* the shell's 127 would pass for the status of a job */
         text_addf(&t, "command -v divvy >/dev/null || { echo '" NOT_INSTALLED "' >&2; exit %d; }; ",
                   s->own_failure ? s->own_failure : STATUS_NOT_IN_PATH);
+    add_time_zone(&t);
     if (flags & SSH_TERMINAL)
         text_addf(&t, "COLUMNS=%u NO_COLOR=%s LC_ALL=%s", s->screen.width,
                   s->screen.colour ? "" : "1", s->screen.utf8 ? "C.UTF-8" : "C");

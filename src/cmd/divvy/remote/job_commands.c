@@ -79,8 +79,11 @@ static unsigned call_flags(const struct session *s, const struct command_line *l
     if (text_same(s->subcommand, "attach"))
         return streams | ssh_interactive_flags(!command_line_find(l, "no-pty"));
     if (text_same(s->subcommand, "wait"))
-        return SSH_WAITS | SSH_LASTING;
-    return hosts_screen_flags(s) | (streams_output(s) ? streams : 0);
+        return SSH_WAITS | SSH_LASTING | SSH_TETHERED;
+    unsigned terminal = hosts_screen_flags(s);
+    if (!streams_output(s))
+        return terminal;
+    return streams | (terminal ? terminal : SSH_TETHERED);
 }
 
 /* The command line without the jobs of other servers. */

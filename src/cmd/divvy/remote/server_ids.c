@@ -98,6 +98,8 @@ static const char *hinted_id(const char *command)
     if (STRING_TABLE_FIND(option, before_id) >= 0)
         word = next_word(word);
     auto_free char *id = text_fmt("%.*s", (int)strcspn(word, SPACES), word);
+    if (text_starts(id, "ID")) /* the placeholder below a table */
+        return word;
     return isdigit((unsigned char)id[0]) && !server_id_name_length(id) ? word : NULL;
 }
 

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/signalfd.h>
@@ -66,6 +67,7 @@ void ssh_stop(struct ssh_call *c)
     close_pipe(&c->in);
     close_pipe(&c->out);
     close_pipe(&c->err);
+    close_pipe(&c->keyboard);
     if (!c->pid)
         return;
     /* The child is unreaped, so its ID is valid. SIGTERM lets ssh restore the terminal. */
@@ -126,6 +128,18 @@ static char *for_any_shell(const char *command)
     return text_take(&t);
 }
 
+/*
+ * Without a terminal, sshd only closes the pipes of a command, which a silent one never notices.
+ * The first line of input shows that stdin is connected at all.
+ */
+static char *tethered(const char *command)
+{
+    return text_fmt("exec 3<&0; %s & program=$!; "
+                    "{ read line && { read line; kill $program; }; } <&3 >/dev/null 2>&1 & "
+                    "wait $program; set -- $?; { kill $!; wait $!; } 2>/dev/null; (exit $1)",
+                    command);
+}
+
 static void add_ssh_arguments(char ***argv, const struct ssh_group *g, const struct ssh_call *c)
 {
     int timeout_s = (int)(g->timeout_us / CLOCK_SECOND);
@@ -135,10 +149,26 @@ static void add_ssh_arguments(char ***argv, const struct ssh_group *g, const str
     strv_add(argv, "-oLogLevel=ERROR");
     strv_add(argv, "-oEscapeChar=none");
     strv_add(argv, "-oClearAllForwardings=yes"); /* the user's own session has those ports */
+    strv_add(argv, "-oRemoteCommand=none");
+    /* It uses an existing master. As one, it would take other sessions with it when it is stopped. */
+    strv_add(argv, "-oControlMaster=no");
     strv_add_take(argv, text_fmt("-oServerAliveInterval=%d", keepalive_s));
     strv_add(argv, c->flags & SSH_TERMINAL ? "-tt" : "-T");
     strv_add(argv, "--");
     strv_add(argv, c->server);
+}
+
+/*
+ * ssh is outside the terminal's session, so after Ctrl-Z it would go on reading what is typed for
+ * the shell. With SSH_TERMINAL, that key goes to the server instead.
+ */
+static void take_keyboard(struct ssh_call *c)
+{
+    if ((c->flags & (SSH_STDIN | SSH_TERMINAL)) != SSH_STDIN || tcgetpgrp(STDIN_FILENO) < 0)
+        return;
+    c->keyboard = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (c->keyboard >= 0)
+        c->flags = (c->flags & ~(unsigned)SSH_STDIN) | SSH_INPUT;
 }
 
 static int spawn(struct ssh_call *c, char *const *argv, struct err *e)
@@ -151,7 +181,7 @@ static int spawn(struct ssh_call *c, char *const *argv, struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(ours); i++)
         if (fcntl(ours[i], F_SETFL, O_NONBLOCK) < 0)
             return err_sys(e, "cannot configure a pipe");
-    if (!(c->flags & SSH_INPUT))
+    if (!(c->flags & (SSH_INPUT | SSH_TETHERED)))
         close_pipe(&c->in);
     const int theirs[] = { c->flags & SSH_STDIN ? STDIN_FILENO : in, out, err };
     return subprocess_spawn(argv, NULL, theirs, ARRAY_LEN(theirs), &c->pid, e);
@@ -165,7 +195,7 @@ struct ssh_call *ssh_start(struct ssh_group *g, const char *server, const char *
     c->server = server ? server : SERVER_LOCAL;
     c->flags = server ? flags : flags & ~(unsigned)SSH_TERMINAL;
     c->input = c->output = c->errors = (struct text)TEXT_INIT;
-    c->in = c->out = c->err = -1;
+    c->in = c->out = c->err = c->keyboard = -1;
     c->status = STATUS_NO_DAEMON;
     c->heard_boot_us = clock_now().boot_us;
     if (server) {
@@ -174,7 +204,11 @@ struct ssh_call *ssh_start(struct ssh_group *g, const char *server, const char *
         strv_add(&argv, "/bin/sh");
         strv_add(&argv, "-c");
     }
-    strv_add_take(&argv, for_any_shell(command));
+    auto_free char *script = flags & SSH_TETHERED ? tethered(command) : text_dup(command);
+    strv_add_take(&argv, for_any_shell(script));
+    if (flags & SSH_TETHERED)
+        text_add(&c->input, "\n");
+    take_keyboard(c);
     if (spawn(c, argv, &c->failure) < 0)
         ssh_stop(c);
     strv_free(argv);
@@ -182,9 +216,15 @@ struct ssh_call *ssh_start(struct ssh_group *g, const char *server, const char *
     return c;
 }
 
+/* Input waits for the command, because a startup file could consume it, or even execute it. */
+static bool has_input_due(const struct ssh_call *c)
+{
+    return c->started && c->in >= 0 && c->sent_bytes < c->input.len;
+}
+
 static void send_input(struct ssh_call *c)
 {
-    if (c->in < 0 || c->sent_bytes == c->input.len)
+    if (!has_input_due(c))
         return;
     ssize_t n = write(c->in, c->input.buf + c->sent_bytes, c->input.len - c->sent_bytes);
     if (n > 0) {
@@ -211,6 +251,17 @@ static bool receive(int *fd, struct text *t)
     return n > 0;
 }
 
+static bool wants_keys(const struct ssh_call *c)
+{
+    return c->keyboard >= 0 && c->sent_bytes == c->input.len && tcgetpgrp(c->keyboard) == getpgrp();
+}
+
+static void read_keys(struct ssh_call *c)
+{
+    if (wants_keys(c) && !receive(&c->keyboard, &c->input) && c->keyboard < 0)
+        close_pipe(&c->in);
+}
+
 static void remove_bytes(struct text *t, size_t from, size_t count)
 {
     memmove(t->buf + from, t->buf + from + count, t->len - from - count + 1);
@@ -224,6 +275,16 @@ static void find_start(struct ssh_call *c)
         return;
     remove_bytes(&c->output, 0, (size_t)(mark - c->output.buf) + strlen(START_MARK));
     c->started = true;
+}
+
+/* Older OpenSSH ends a terminal session with this line, at every log level that shows errors. */
+static void drop_closing_notice(struct text *errors)
+{
+    if (fnmatch("*onnection to * closed.\r\n", errors->buf, 0) != 0)
+        return;
+    const char *newline = memrchr(errors->buf, '\n', errors->len - 1);
+    size_t kept = newline ? (size_t)(newline + 1 - errors->buf) : 0;
+    remove_bytes(errors, kept, errors->len - kept);
 }
 
 static struct text *command_stderr(struct ssh_call *c)
@@ -277,6 +338,15 @@ void ssh_explain_status(struct ssh_call *c)
     (void)err_set(&c->failure, -EREMOTEIO, "%s", why[0] ? why : "divvy failed on that server");
 }
 
+/* As with nologin, or a startup file that executes another shell. Its status may well be 0. */
+static void fail_login(struct ssh_call *c)
+{
+    auto_free char *last = last_message(c->errors.len ? &c->errors : &c->output);
+    (void)err_set(&c->failure, -EHOSTDOWN, "the login did not run the command: %s",
+                  last[0] ? last : "check your shell's startup files on that server");
+    c->status = STATUS_NO_DAEMON;
+}
+
 /* Does not wait for the pipes to close: a persistent master connection may hold them open. */
 static void finish(struct ssh_call *c, int wait_status)
 {
@@ -284,8 +354,11 @@ static void finish(struct ssh_call *c, int wait_status)
     c->pid = 0;
     c->status = WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : SSH_FAILED;
     ssh_stop(c);
-    if (c->status != SSH_FAILED)
+    if (c->status != SSH_FAILED) {
+        if (!c->started)
+            fail_login(c);
         return;
+    }
     if (status_mark_bytes(errors) == strlen(STATUS_MARK)) {
         remove_bytes(errors, errors->len - strlen(STATUS_MARK), strlen(STATUS_MARK));
         return;
@@ -311,15 +384,19 @@ static void advance(struct ssh_call *c, int64_t timeout_us)
     int wait_status = 0;
     bool exited = waitpid(c->pid, &wait_status, WNOHANG) == c->pid;
     size_t known_bytes = c->output.len;
+    read_keys(c);
     send_input(c);
     while (receive(&c->out, &c->output) && exited)
         continue;
     while (receive(&c->err, &c->errors) && exited)
         continue;
-    if (c->output.len > known_bytes)
-        c->heard_boot_us = clock_now().boot_us;
+    bool heard = c->output.len > known_bytes;
     if (!c->started)
         find_start(c);
+    if (heard && c->started) /* the output of startup files is no answer */
+        c->heard_boot_us = clock_now().boot_us;
+    if (c->flags & SSH_TERMINAL)
+        drop_closing_notice(&c->errors);
     if (exited)
         finish(c, wait_status);
     else
@@ -339,7 +416,9 @@ int ssh_group_step(struct ssh_group *g)
         const struct ssh_call *c = g->calls[i];
         fds[n++] = (struct pollfd){ .fd = c->out, .events = POLLIN };
         fds[n++] = (struct pollfd){ .fd = c->err, .events = POLLIN };
-        if (c->sent_bytes < c->input.len)
+        if (wants_keys(c))
+            fds[n++] = (struct pollfd){ .fd = c->keyboard, .events = POLLIN };
+        else if (has_input_due(c))
             fds[n++] = (struct pollfd){ .fd = c->in, .events = POLLOUT };
     }
     (void)poll(fds, n, STEP_MS); /* every call is checked in any case */

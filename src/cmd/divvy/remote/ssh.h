@@ -24,6 +24,7 @@ enum ssh_flag {
     SSH_RELAY = 1 << 3,    /* its output goes to ours, instead of `output` and `errors` */
     SSH_WAITS = 1 << 4,    /* once it has started, it may be silent for any time */
     SSH_LASTING = 1 << 5,  /* the connection should outlast an outage of the network */
+    SSH_TETHERED = 1 << 6, /* its last program ends with the connection; it gets no input */
 };
 
 struct ssh_call {
@@ -37,6 +38,7 @@ struct ssh_call {
 
     /* private */
     int in, out, err;
+    int keyboard; /* our terminal, if we read it on behalf of ssh; otherwise -1 */
     size_t sent_bytes;
     int64_t heard_boot_us;
 };
