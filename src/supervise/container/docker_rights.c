@@ -145,7 +145,13 @@ static int check_option(const char *option, struct err *e)
 
 int docker_check_options(const struct jobdir_spec *s, struct err *e)
 {
-    if (!s->job.container.args || docker_user_has_access(s))
+    if (docker_user_has_access(s))
+        return 0;
+    if (s->job.request.mps)
+        return err_set(e, -EPERM,
+                       "a job cannot use --mps " WITHOUT_RIGHTS
+                       ", because MPS needs the host's /dev/shm; omit it, or " USE_PODMAN);
+    if (!s->job.container.args)
         return 0;
     int r = 0;
     for (char **a = s->job.container.args; r == 0 && *a; a++)

@@ -109,6 +109,21 @@ static void an_mps_client_shares_the_pipe_directory_and_dev_shm(void **state)
                      "--mount=type=bind,src=/dev/shm,dst=/dev/shm ");
 }
 
+static void mps_needs_docker_rights(void **state)
+{
+    struct world *w = *state;
+    struct err e = ERR_INIT;
+    free(w->spec.docker.socket);
+    w->spec.docker.socket = text_dup("/nonexistent");
+    assert_int_equal(docker_check_options(&w->spec, &e), 0);
+    w->spec.job.request.mps = true;
+    assert_int_equal(docker_check_options(&w->spec, &e), -EPERM);
+    assert_has(e.text, "use podman");
+    free(w->spec.docker.socket);
+    w->spec.docker.socket = text_dup("/dev/null"); /* everybody may write to it */
+    assert_int_equal(docker_check_options(&w->spec, &e), 0);
+}
+
 static void no_value_is_on_the_command_line(void **state)
 {
     struct world *w = *state;
@@ -251,6 +266,7 @@ int main(void)
         WITH_WORLD(the_container_runs_as_the_unprivileged_user),
         WITH_WORLD(the_container_is_created_in_the_tasks_cgroup),
         WITH_WORLD(an_mps_client_shares_the_pipe_directory_and_dev_shm),
+        WITH_WORLD(mps_needs_docker_rights),
         WITH_WORLD(no_value_is_on_the_command_line),
         WITH_WORLD(images_are_fetched_only_where_that_is_allowed),
         WITH_WORLD(devices_are_mounted),
