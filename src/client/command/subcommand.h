@@ -31,7 +31,7 @@ struct subcommand_syntax;
 
 struct session {
     char *root;  /* --root; NULL: DIVVY_ROOT, else "/" */
-    char *hosts; /* --host: remote servers (cmd/divvy/remote_hosts.h); NULL: local */
+    char *hosts; /* --host: remote servers (cmd/divvy/remote/hosts.h); NULL: local */
     bool json;
     bool cluster; /* divvy.yaml has `cluster: slurm` (client/command/cluster.h) */
     struct screen screen;

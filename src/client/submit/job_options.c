@@ -96,9 +96,9 @@ static const struct row table[] = {
       "names, and is in DIVVY_PARAM_NAME; --array %4 runs 4 at a time",
       EVERYDAY },
     { "dependency", 'd', "WHAT", OPT_PLAIN, "dependency",
-      "wait for other jobs, as in afterok:ID; after:ID (has started; after:ID+10: ten minutes "
-      "later), afterok:ID (has completed), afternotok:ID, afterany:ID (has ended), "
-      "aftercorr:ID (the task with the same index has completed); join several "
+      "wait for other jobs, as in afterok:ID; after:ID[+MINUTES] (started), "
+      "afterok:ID (completed), afternotok:ID, afterany:ID (ended), "
+      "aftercorr:ID (the task with its index completed); join several "
       "with , (all) or ? (any); singleton: one job with this name at a time",
       CLEARABLE | NOT_FOR_IDE | EVERYDAY },
     { "keep-invalid", 0, NULL, OPT_PLAIN, "keep_invalid",
