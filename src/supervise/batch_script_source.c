@@ -1,18 +1,22 @@
 #include "supervise/batch_script_source.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/parse/shell_quote.h"
 #include "base/strv.h"
 
 #define BLANK " \t"
-#define SHEBANG_MAX 255 /* the kernel's limit for a "#!" line */
+#define SHEBANG_MAX 255     /* the kernel's limit for a "#!" line */
+#define BASH_ENV_FD_MIN 100 /* above the descriptors that a profile may redirect */
 
 /* Splits "#!/usr/bin/env -S bash -e" into "/usr/bin/env" and "-S bash -e". False if invalid. */
 static bool parse_shebang(const char *text, char **ret_program, char **ret_argument)
@@ -64,9 +68,12 @@ static bool has_any(const char *text, const char *const list[], size_t count)
 
 enum script_path_need script_classify(const char *text)
 {
-    static const char *const names[] = { "$0", "${0", "BASH_SOURCE", ".sh.file", "%x" };
-    static const char *const dirs[] = { "dirname", "realpath",    "readlink", "${0%",
-                                        "${0:",    "BASH_SOURCE", ".sh.file", "%x" };
+    /* zsh has ${(%):-%x} and print -P %x. Elsewhere, %x is usually the job's name. */
+    static const char *const names[] = {
+        "$0", "${0", "BASH_SOURCE", ".sh.file", "(%)", "print -P"
+    };
+    static const char *const dirs[] = { "dirname",     "realpath", "readlink", "${0%",    "${0:",
+                                        "BASH_SOURCE", ".sh.file", "(%)",      "print -P" };
     if (!names_shell(text))
         return SCRIPT_NEEDS_DIR; /* Python and others implicitly load modules from there */
     if (!HAS_ANY(text, names))
@@ -137,48 +144,62 @@ static bool is_login_option(const char *word)
     return word[0] == '-' && strchr(word, 'l');
 }
 
-/* True if the first line starts a shell that reads /etc/profile, and accepts -c after that line. */
-static bool names_login_shell(const char *text)
+/* True if the first line starts this shell as a login shell, which reads /etc/profile. */
+static bool names_login_shell(const char *text, const char *shell)
 {
+    if (!text_starts(text, "#!"))
+        return false;
     auto_free char *line = text_fmt("%.*s", (int)strcspn(text + 2, "\n"), text + 2);
-    bool shell = false, login = false;
+    bool found = false;
     for (char *rest = line, *word; (word = strsep(&rest, BLANK));) {
-        const char *name = file_base_name(word);
-        if (!shell)
-            shell = text_same(name, "bash") || text_same(name, "sh") || text_same(name, "dash");
-        else if (text_same(word, "--") || text_same(word, "-"))
-            return false;
-        else
-            login |= is_login_option(word);
+        if (found && is_login_option(word))
+            return true;
+        found |= text_same(file_base_name(word), shell);
     }
-    return login;
+    return false;
 }
 
-/* Such a script would take itself for a library, and do nothing. */
-static bool detects_sourcing(const char *text)
+/* NULL if the job has no Slurm commands. divvyd puts their directory first in PATH. */
+static char *path_assignment(const struct job_spec *job, char *const *env)
 {
-    static const char *const idioms[] = { "(return",     "( return", "return 2>",
-                                          "return 0 2>", "FUNCNAME", "(caller" };
-    return HAS_ANY(text, idioms);
-}
-
-char **script_login_argv(const struct job_spec *job, const char *path, const char *directory)
-{
-    auto_free char *program = NULL;
-    auto_free char *argument = NULL;
-    if (!parse_shebang(job->script, &program, &argument))
+    const char *path = environment_find(env, "PATH");
+    if (!job->srun_tasks || !path)
         return NULL;
-    if (!names_login_shell(job->script) || detects_sourcing(job->script))
-        return NULL;
+    auto_free char *directory = text_fmt("%.*s", (int)strcspn(path, ":"), path);
     auto_free char *quoted = shell_quoted(directory);
-    auto_free char *command = text_fmt("PATH=%s:$PATH; . \"$0\"", quoted);
-    char **list = NULL;
-    strv_add(&list, program);
-    strv_add(&list, argument);
-    strv_add(&list, "-c");
-    strv_add(&list, command);
-    strv_add(&list, path);
-    for (char **a = job->argv + 1; *a; a++)
-        strv_add(&list, *a);
-    return list;
+    return text_fmt("PATH=%s:$PATH", quoted);
+}
+
+static const char *first_command(const char *text)
+{
+    while (*text == '#') {
+        text += strcspn(text, "\n");
+        text += strspn(text, BLANK "\n");
+    }
+    return text;
+}
+
+char *script_copy_text(const struct job_spec *job, char *const *env)
+{
+    const char *text = job->script, *command = first_command(text);
+    bool login = names_login_shell(text, "bash") || names_login_shell(text, "sh") ||
+                 names_login_shell(text, "dash");
+    auto_free char *assignment = login ? path_assignment(job, env) : NULL;
+    if (!assignment || !command[0])
+        return text_dup(text);
+    return text_fmt("%.*s%s; %s", (int)(command - text), text, assignment, command);
+}
+
+char *script_bash_env(const struct job_spec *job, char *const *env)
+{
+    if (!names_login_shell(job->script, "bash"))
+        return NULL;
+    auto_free char *assignment = path_assignment(job, env);
+    if (!assignment)
+        return NULL;
+    auto_close int file = memfd_create("divvy-path", MFD_CLOEXEC);
+    int fd = fcntl(file, F_DUPFD, BASH_ENV_FD_MIN);
+    if (fd < 0 || dprintf(fd, "%s; unset BASH_ENV; exec %d<&-\n", assignment, fd) < 0)
+        return NULL;
+    return text_fmt("/proc/self/fd/%d", fd);
 }

@@ -35,11 +35,19 @@ enum script_path_need script_classify(const char *text);
 char **script_file_argv(const struct job_spec *job, char **ret_warning);
 
 /*
- * For a script that begins like "#!/bin/bash -l": returns a command that runs it from `path`, and
- * puts `directory` first in PATH after the login profile, which replaces PATH on Debian. The shell
- * sources the script, since a second shell would lack the profile's functions, and Lmod's profile
- * overwrites BASH_ENV. NULL for other scripts. The caller frees it with strv_free.
+ * Debian's login profile replaces PATH, so a script that begins like "#!/bin/bash -l" would lose the
+ * Slurm commands. The next two functions restore them after the profile. Sourcing the script would
+ * change its exit status and the errors that end it. `env` is the task's own environment, and the
+ * caller frees the result.
  */
-char **script_login_argv(const struct job_spec *job, const char *path, const char *directory);
+
+/* The text of the submitted copy. A login script sets PATH on the line of its first command. */
+char *script_copy_text(const struct job_spec *job, char *const *env);
+
+/*
+ * For a script that runs from its file: a value for BASH_ENV, or NULL. It names a descriptor that
+ * stays open for the shell. It has no effect if the profile overwrites BASH_ENV, as Lmod's does.
+ */
+char *script_bash_env(const struct job_spec *job, char *const *env);
 
 #endif

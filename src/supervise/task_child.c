@@ -483,18 +483,15 @@ static _Noreturn void run_runtime(struct child c)
     fail_before_exec(&c, code == ENOENT ? 127 : 126, e.text);
 }
 
-/* Executes a Slurm script that has a login shell, so that it finds srun. Otherwise returns. */
-static void run_login_script(const struct child *c, const char *script_path)
+static char **in_place_environment(const struct child *c)
 {
-    const char *path = environment_find(c->spec->tasks[c->task].env, "PATH");
-    if (!c->spec->job.srun_tasks || !path)
-        return;
-    /* divvyd puts the directory of the Slurm commands first. */
-    auto_free char *commands = text_fmt("%.*s", (int)strcspn(path, ":"), path);
-    char **argv = script_login_argv(&c->spec->job, script_path, commands);
-    if (argv)
-        (void)execve(argv[0], argv, c->env); /* on failure the caller reports the error */
-    strv_free(argv);
+    char **env = strv_copy(c->env);
+    if (environment_find(env, "BASH_ENV"))
+        return env;
+    auto_free char *file = script_bash_env(&c->spec->job, c->spec->tasks[c->task].env);
+    if (file)
+        environment_add(&env, "BASH_ENV", file);
+    return env;
 }
 
 /* Executes the script from its file if needed. Returns if the submitted copy should run. */
@@ -503,9 +500,9 @@ static void run_in_place(const struct child *c)
     char *warning;
     char **argv = script_file_argv(&c->spec->job, &warning);
     if (argv) {
-        size_t interpreter_words = strv_count(argv) - strv_count(c->spec->job.argv);
-        run_login_script(c, argv[interpreter_words]);
-        (void)execve(argv[0], argv, c->env); /* on failure the copy runs and reports the error */
+        char **env = in_place_environment(c);
+        (void)execve(argv[0], argv, env); /* on failure the copy runs and reports the error */
+        strv_free(env);
     }
     if (warning)
         (void)dprintf(STDERR_FILENO, "divvy: %s\n", warning);
@@ -525,7 +522,6 @@ static _Noreturn void run_program(const struct child *c)
         (void)snprintf(path, sizeof path, "/proc/self/fd/%d", c->script);
         (void)fcntl(c->script, F_SETFD, 0); /* its interpreter opens it by that path */
         name = path;
-        run_login_script(c, path);
     }
     execvp(name, argv);
     struct err e = ERR_INIT;

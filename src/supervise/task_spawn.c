@@ -19,6 +19,7 @@
 #include "base/net/unix_socket.h"
 #include "base/strv.h"
 #include "core/job/job_umask.h"
+#include "supervise/batch_script_source.h"
 #include "supervise/task_child.h"
 #include "supervise/container/podman_apptainer.h"
 #include "supervise/container/docker.h"
@@ -57,11 +58,15 @@ static int memory_file(const char *name, const char *text, mode_t mode, int *ret
 }
 
 /* Puts the script's text in a memfd, so that it can be executed. */
-static int script_file(const struct job_spec *job, int *ret_fd, struct err *e)
+static int script_file(const struct task_setup *p, int *ret_fd, struct err *e)
 {
+    const struct job_spec *job = &p->spec->job;
     if (!job->script || job_container_is_docker(&job->container))
         return 0;
-    int r = memory_file("divvy-script", job->script, 0555, ret_fd, e);
+    auto_free char *text = job->container.image
+                               ? text_dup(job->script)
+                               : script_copy_text(job, p->spec->tasks[p->task].env);
+    int r = memory_file("divvy-script", text, 0555, ret_fd, e);
     return r < 0 ? err_wrap(e, r, "the script") : 0;
 }
 
@@ -349,7 +354,7 @@ static int spawn_payload(const struct task_setup *p, char **secrets, struct task
 {
     auto_close int into = -1;
     auto_close int script = -1;
-    int r = script_file(&p->spec->job, &script, e);
+    int r = script_file(p, &script, e);
     if (r < 0)
         return r;
     if (p->cgroup->kind != CGROUP_NONE && !job_container_is_docker(&p->spec->job.container) &&

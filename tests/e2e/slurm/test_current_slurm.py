@@ -63,12 +63,31 @@ def test_submitit_gets_only_a_port_that_the_user_chose(shell):
     assert port("", first="true").isdigit()
 
 
-@pytest.mark.parametrize("interpreter", ["/bin/bash --login", "/bin/sh -el", "/usr/bin/env -S bash -l"])
+@pytest.mark.parametrize("interpreter", ["/bin/bash --login", "/usr/bin/env -S bash -l"])
 def test_a_login_script_has_srun_its_profile_and_its_own_path(shell, interpreter):
     done = shell("echo 'PATH=/usr/bin:/bin; module() { echo loaded; }' >.profile\n"
                  f"job '#!{interpreter}' module 'basename \"$0\"' 'exec srun printenv SLURM_STEP_ID'\n"
                  "batch -o out job; tail -3 out")
     assert done.stdout == "loaded\njob\n0\n", done.stderr
+
+
+@pytest.mark.parametrize("interpreter", ["/bin/bash -l", "/bin/sh -el"])
+def test_a_login_script_has_srun_with_a_profile_like_lmods(shell, interpreter):
+    done = shell("echo 'export PATH=/usr/bin:/bin BASH_ENV=/dev/null' >.profile\n"
+                 f"job '#!{interpreter}' '#SBATCH -o %x.log' '' 'step() {{ exec srun printenv SLURM_STEP_ID; }}' step\n"
+                 "batch job; tail -1 job.log")
+    assert done.stdout == "0\n", done.stderr
+
+
+@pytest.mark.parametrize("first", [":", ": $0"])
+def test_errors_end_a_login_script_as_they_do_without_divvy(shell, first):
+    done = shell(f"job '#!/bin/bash -l' '{first}' 'declare -i n; n=1.5' return 'echo $LINENO$BASH_ENV >got' 'set -u; : $unset'\n"
+                 "batch job; echo $?; cat got")
+    assert done.stdout == "1\n5\n", done.stderr
+
+
+def test_a_wrapped_command_with_a_name_pattern_gets_no_warning(shell):
+    assert shell("batch -o out --wrap 'echo %x'; cat out").stdout == "%x\n"
 
 
 @pytest.mark.parametrize("guard", ['[ "$BASH_SOURCE" = "$0" ] &&', "(return 0 2>/dev/null) ||"])

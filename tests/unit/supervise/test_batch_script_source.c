@@ -18,6 +18,7 @@ static void a_script_that_uses_its_name_needs_its_path(void **state)
 {
     (void)state;
     assert_int_equal(script_classify("#!/bin/bash\necho \"usage: $0 DATA\"\n"), SCRIPT_NEEDS_NAME);
+    assert_int_equal(script_classify("#!/bin/zsh\ncd ${${(%):-%x}:h}\n"), SCRIPT_NEEDS_DIR);
     assert_int_equal(script_classify("#!/bin/bash\ncd \"$(dirname \"$0\")\"\n"), SCRIPT_NEEDS_DIR);
     assert_int_equal(script_classify("#!/bin/sh\ncd \"${0%/*}\"\n"), SCRIPT_NEEDS_DIR);
     assert_int_equal(script_classify("#!/usr/bin/env bash\n. \"${BASH_SOURCE[0]%/*}/lib.sh\"\n"),
