@@ -17,6 +17,7 @@ SITE_FILES = {
     "job_submit.lua": """function slurm_job_submit(job)
   local all = (job.tres_per_node or '') .. (job.tres_per_job or '') .. (job.tres_per_task or '')
   job.comment = all:match('gpu[^,]*') or ''
+  assert(job.name ~= 'faulty')
   if job.name == 'scratch' then job.tres_per_node = job.tres_per_node .. ',' .. all:match('^gres.') .. 'scratch:1' end
   if all:find('gpu') then return slurm.SUCCESS end
   slurm.log_user('this partition is for jobs with a GPU')
@@ -26,7 +27,10 @@ function slurm_job_modify() return slurm.SUCCESS end
 """,
     "cli_filter.lua": """function slurm_cli_setup_defaults() return slurm.SUCCESS end
 function slurm_cli_post_submit() return slurm.SUCCESS end
-function slurm_cli_pre_submit(options) return options['job-name'] == 'forbidden' and slurm.ERROR or slurm.SUCCESS end
+function slurm_cli_pre_submit(options)
+  assert(options['job-name'] ~= 'faulty', 'a fault of the site')
+  return options['job-name'] == 'forbidden' and slurm.ERROR or slurm.SUCCESS
+end
 return slurm.SUCCESS
 """}
 SEE = """#!/bin/sh
@@ -222,6 +226,13 @@ def test_the_sites_function_sees_slices_as_gpus_and_its_changes_stay(cluster):
         job = int(cluster.alice.run("srun", "-J", "scratch", request, "printenv", "SLURM_JOB_ID").stdout)
         gres = shown(cluster, job, "tres-per-node")
         assert shown(cluster, job, "Comment") == seen and "scratch" in gres and "gpu" not in gres
+
+
+def test_a_job_gets_its_slice_despite_errors_in_the_sites_scripts(cluster):
+    for request in (f"--gpus={TWO}:1", "--slice=2g.20gb"):
+        done = cluster.alice.run("srun", "-J", "faulty", request, "sh", "-c", "echo $SLURM_JOB_ID; divvy-probe")
+        assert "MIG 2g.20gb" in done.stdout and "a fault of the site" in done.stderr
+        assert "gres/unit=2," in shown(cluster, done.stdout.split()[0], "tres-alloc")
 
 
 def test_slices_and_exclusive_jobs_are_billed_by_the_sites_weights(cluster):

@@ -115,7 +115,7 @@ slurm_cli_setup_defaults = slurm_cli_setup_defaults or accept
 slurm_cli_post_submit = slurm_cli_post_submit or accept
 
 function slurm_cli_pre_submit(options, component, ...)
-  local code = site_pre_submit(options, component, ...) or slurm.SUCCESS
-  if code ~= slurm.SUCCESS or options.type ~= 'srun' then return code end
-  return translate(options, component)
+  if options.type ~= 'srun' then return site_pre_submit(options, component, ...) or slurm.SUCCESS end
+  return after_site(function() return translate(options, component) end,
+                    pcall(site_pre_submit, options, component, ...))
 end

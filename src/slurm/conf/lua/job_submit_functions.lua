@@ -354,11 +354,11 @@ local function without_shown(list, own, shown)
   return table.concat(kept, ',')
 end
 
--- Calls the site's function, which sees each slice as a gpu too. Its other changes stay.
+-- Calls the site's function like pcall. It sees each slice as a gpu too. Its other changes stay.
 local function ask_site(site_function, job, ...)
-  if not site_function then return slurm.SUCCESS end
+  if not site_function then return true end
   local shown, entries, own = as_gpus(job), {}, 0
-  if #shown == 0 then return site_function(job, ...) or slurm.SUCCESS end
+  if #shown == 0 then return pcall(site_function, job, ...) end
   for entry in (job.tres_per_node or ''):gmatch('[^,;]+') do
     if gpu_request(entry) then own = own + 1 end
     table.insert(entries, gpu_request(entry) and own or #entries + 1, entry)
@@ -367,8 +367,7 @@ local function ask_site(site_function, job, ...)
   job.tres_per_node = table.concat(entries, ',')
   local ran, result = pcall(site_function, job, ...)
   job.tres_per_node = without_shown(job.tres_per_node, own, shown)
-  if not ran then error(result, 0) end
-  return result or slurm.SUCCESS
+  return ran, result
 end
 
 local function translate(job, partitions, record)
@@ -388,11 +387,11 @@ end
 local site_submit, site_modify = slurm_job_submit, slurm_job_modify
 
 function slurm_job_submit(job, partitions, ...)
-  local code = ask_site(site_submit, job, partitions, ...)
-  return code ~= slurm.SUCCESS and code or translate(job, partitions)
+  return after_site(function() return translate(job, partitions) end,
+                    ask_site(site_submit, job, partitions, ...))
 end
 
 function slurm_job_modify(job, record, ...)
-  local code = ask_site(site_modify, job, record, ...)
-  return code ~= slurm.SUCCESS and code or translate(job, nil, record)
+  return after_site(function() return translate(job, nil, record) end,
+                    ask_site(site_modify, job, record, ...))
 end

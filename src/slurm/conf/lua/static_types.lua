@@ -130,3 +130,12 @@ local function given(value)
   return count > 0 and count < slurm.NO_VAL16 and math.floor(count) or nil
 end
 
+-- Runs `translation` unless the site's function has refused the job; `ran` and `result` are from its
+-- pcall. Slurm logs a script's error and accepts the job, so such a job is translated first.
+local function after_site(translation, ran, result)
+  if ran and result and result ~= slurm.SUCCESS then return result end
+  local code = translation()
+  if ran or code ~= slurm.SUCCESS then return code end
+  error(result, 0)
+end
+
