@@ -114,7 +114,7 @@ static char *for_any_shell(const char *command)
 {
     struct text t = TEXT_INIT;
     auto_free char *script =
-        text_fmt("printf " START_MARK "; trap : INT QUIT; PATH=$PATH:$HOME/.local/bin; %s; "
+        text_fmt("echo " START_MARK "; trap : INT QUIT; PATH=$PATH:$HOME/.local/bin; %s; "
                  "set -- $?; test $1 -ne 255 || printf " STATUS_MARK " >&2; exit $1",
                  command);
     text_add(&t, "exec /bin/sh -c 'eval \"$(printf \"$1\")\"' sh '");
@@ -273,7 +273,10 @@ static void find_start(struct ssh_call *c)
     const char *mark = memmem(c->output.buf, c->output.len, START_MARK, strlen(START_MARK));
     if (!mark)
         return;
-    remove_bytes(&c->output, 0, (size_t)(mark - c->output.buf) + strlen(START_MARK));
+    const char *line_end = strchr(mark, '\n'); /* a terminal puts \r before it */
+    if (!line_end)
+        return;
+    remove_bytes(&c->output, 0, (size_t)(line_end + 1 - c->output.buf));
     c->started = true;
 }
 
