@@ -75,6 +75,14 @@ def test_a_released_line_keeps_its_settings_and_its_place_through_an_upgrade(sit
     assert site.stack.read_text() == "required pyxis.so\n" and not site.own.exists()
 
 
+def test_the_line_stays_in_a_cluster_whose_plain_nodes_have_divvy(site):
+    line = re.search(r"optional \S+/slice.so", site.run("conf").stdout)[0] + " busy=wait\n"
+    site.stack.write_text(line)
+    site.conf.write_text(site.conf.read_text().replace("=cpu", "=plain Gres=gpu:2 Features=divvy_gpumem80"))
+    site.patch()
+    assert site.stack.read_text() == line
+
+
 def test_a_lost_file_is_restored_and_a_path_of_the_site_stays(site):
     site.patch()
     site.own.unlink()

@@ -36,6 +36,13 @@ static bool follows_release(const struct slurm_host *host, const char *path)
            fnmatch(RELEASE_PLUGIN_PATTERN, path + dir_len, 0) == 0;
 }
 
+/* A node with only plain GPUs has no units, but Divvy has given it a feature for their memory. */
+static bool has_divvy(const struct slurm_site *s, const struct slurm_line *node)
+{
+    return slurm_gres_sum(slurm_node_gres(s, node), "unit", NULL) ||
+           strstr(slurm_node_features(s, node), "divvy_");
+}
+
 static bool has_nodes_without_divvy(const struct slurm_site *s, const char *adopted)
 {
     for (size_t i = 0; i < s->conf.count; i++) {
@@ -44,7 +51,7 @@ static bool has_nodes_without_divvy(const struct slurm_site *s, const char *adop
         if (!names || strcasecmp(names, "DEFAULT") == 0)
             continue;
         auto_free char *others = slurm_hostlist_select(names, names, adopted, false);
-        if (others[0] && !slurm_gres_sum(slurm_node_gres(s, line), "unit", NULL))
+        if (others[0] && !has_divvy(s, line))
             return true;
     }
     return false;
