@@ -28,7 +28,7 @@ function slurm_job_modify() return slurm.SUCCESS end
     "cli_filter.lua": """function slurm_cli_setup_defaults() return slurm.SUCCESS end
 function slurm_cli_post_submit() return slurm.SUCCESS end
 function slurm_cli_pre_submit(options)
-  assert(options['job-name'] ~= 'faulty', 'a fault of the site')
+  assert(not (options['job-name'] or ''):find('^faulty'), 'a fault of the site')
   return options['job-name'] == 'forbidden' and slurm.ERROR or slurm.SUCCESS
 end
 return slurm.SUCCESS
@@ -229,8 +229,10 @@ def test_the_sites_function_sees_slices_as_gpus_and_its_changes_stay(cluster):
 
 
 def test_a_job_gets_its_slice_despite_errors_in_the_sites_scripts(cluster):
+    # Newer releases refuse a job after an error in job_submit.lua.
+    name = "faulty" if " 22.05" in cluster.login.run("srun", "-V").stdout else "faulty-filter"
     for request in (f"--gpus={TWO}:1", "--slice=2g.20gb"):
-        done = cluster.alice.run("srun", "-J", "faulty", request, "sh", "-c", "echo $SLURM_JOB_ID; divvy-probe")
+        done = cluster.alice.run("srun", "-J", name, request, "sh", "-c", "echo $SLURM_JOB_ID; divvy-probe")
         assert "MIG 2g.20gb" in done.stdout and "a fault of the site" in done.stderr
         assert "gres/unit=2," in shown(cluster, done.stdout.split()[0], "tres-alloc")
 

@@ -131,7 +131,7 @@ local function given(value)
 end
 
 -- Runs `translation` unless the site's function has refused the job; `ran` and `result` are from its
--- pcall. Slurm logs a script's error and accepts the job, so such a job is translated first.
+-- pcall. Slurm may accept a job despite a script's error, so such a job is translated first.
 local function after_site(translation, ran, result)
   if ran and result and result ~= slurm.SUCCESS then return result end
   local code = translation()
