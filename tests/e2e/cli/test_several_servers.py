@@ -198,7 +198,7 @@ def test_the_closing_notice_of_an_older_ssh_is_not_shown(lab):
 
 @slow
 def test_a_lost_answer_does_not_submit_the_job_again(lab):
-    lab.login("gpu01", 'sh -c "$1" | { head -c 13; head -n 1; cat >/dev/null; }; exit 255')  # the start mark, the offer
+    lab.login("gpu01", 'sh -c "$1" | { head -c 14; head -n 1; cat >/dev/null; }; exit 255')  # the start mark, the offer
     done = lab.run("--host", "all", "submit", "--hold", "--name", "once", *JOB, check=False)
     assert (done.returncode, done.stdout) == (3, "")
     assert "not known whether the job arrived" in done.stderr and "divvy --host gpu01 queue" in done.stderr
