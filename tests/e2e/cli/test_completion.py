@@ -26,6 +26,7 @@ def test_every_option_in_the_help_is_offered(box):
         full = "--help-all" if command in ("submit", "run") else "--help"
         usage = divvy.run(*command.split(), full).stdout.split("Common options:")[0]
         listed = re.findall(r"^(?:  -\w,|     ) (--[a-z][\w-]*)", usage, re.M)
+        listed += re.findall(r"^ {6}--[\w-]+, (--[\w-]+)", usage, re.M)  # aliases
         assert set(words(divvy, f"{command} --")) == {*listed, "--root", "--json", "--help", "--usage", full}, command
     assert words(divvy, "help --") == ["--all"]
 

@@ -127,3 +127,8 @@
   cause: The clause of a cancellation has the new key text, for its purpose.
   replace:
     - [test_why, '{"code": "cancelled", "user": ME}', '{"code": "cancelled", "user": ME, "text": None}']
+
+- class: added
+  cause: The help lists --dry-run on the line of --when, whose alias it is.
+  replace:
+    - [test_completion, 'set(words(divvy, f"{command} --")) ==', 'set(words(divvy, f"{command} --")) - ({"--dry-run"} - {*listed}) ==']
