@@ -97,6 +97,7 @@ INLINE = {
     "divvy submit --again JOBID --failed": "needs a failed job; tests/e2e/jobs/test_reruns.py has one",
     "divvy submit --again JOBID --sweep --failed": "needs failed jobs; tests/e2e/hints/jobs.session has one",
     "divvy wait --sweep JOBID": "needs jobs that end; the same session has them",
+    "divvy logs -f JOBID": "runs until the job ends; tests/e2e/jobs follows a sweep",
     "divvy verify --all": "takes seconds, and runs in the blocks of the installation guide",
     "sudo divvy verify --all": "the same",
     "divvy web": "runs until it is interrupted; tests/e2e/web runs it",
