@@ -221,6 +221,12 @@ static void discharge(struct limit_counter *m, const struct entry *e)
         m->slices[k] -= slices_of(&t, m->limits->slices[k].profile);
 }
 
+/* A group that only stands for some counters, as in the check of an extension, has no query. */
+static const struct replica *group_replica(const struct job_group *sh)
+{
+    return sh->query ? sh->query->replica : NULL;
+}
+
 static bool may_fill(const struct replica *r, const struct place_record *p)
 {
     const struct replica *absent = p->entry.group->query->replica;
@@ -233,7 +239,7 @@ const struct limit_counter *limit_counter_seen_by(const struct job_group *sh,
                                                   const struct limit_counter *m,
                                                   struct limit_counter *scratch)
 {
-    const struct replica *r = sh->query->replica;
+    const struct replica *r = group_replica(sh);
     if (!r)
         return m;
     *scratch = *m;
@@ -304,7 +310,7 @@ static struct limit_excess check_replica(const struct job_group *sh, const struc
 static struct limit_excess check_all(const struct job_group *sh, const struct demand *t, bool empty)
 {
     struct limit_excess x = { .counter = NULL };
-    if (sh->query->replica && !empty)
+    if (group_replica(sh) && !empty)
         return check_replica(sh, t);
     for (uint32_t i = 0; i < sh->counter_count; i++)
         if (check(sh->counters[i], t, empty, &x))
