@@ -138,7 +138,9 @@ def every_job_completes_once(record: Record) -> Iterator[Finding]:
 
 def _job_completes_once(record: Record, job: Job) -> Iterator[Finding]:
     last = job.runs[-1]
-    if job.runs_once and max(job.attempts, len(job.runs)) > 1:
+    # An attempt that was withdrawn before the program's first line has run nothing.
+    launched_again = len(job.runs) > 1 or job.attempts > job.runs[0].attempt
+    if job.runs_once and launched_again:
         yield Finding("requeued against its owner's wish", job.name, job.runs[0].end)
     if job.runs[0].start < eligible(record, job):
         yield Finding("started before its dependency", job.name, job.runs[0].start)
