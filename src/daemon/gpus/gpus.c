@@ -350,21 +350,6 @@ static bool awaits_answer(const struct gpu_record *m)
     return text_starts(m->row.quarantine, APPLY_TEXT_UNKNOWN);
 }
 
-static struct recent_process *recent_slot(const struct daemon *d, pid_t pid)
-{
-    return &d->gpus->recent[(unsigned)pid % RECENT_PROCESS_SLOTS];
-}
-
-static void remember_processes(struct daemon *d, const struct gpu_record *m)
-{
-    int64_t until_us = clock_now().boot_us + RECENT_PROCESS_US;
-    for (size_t i = 0; m->owners && i < m->last.process_count; i++) {
-        pid_t pid = m->last.processes[i].pid;
-        if (m->owners[i])
-            *recent_slot(d, pid) = (struct recent_process){ pid, m->owners[i], until_us };
-    }
-}
-
 /* Stores one GPU's snapshot, unless it predates our last change to that GPU. */
 static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
 {
@@ -394,7 +379,7 @@ static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
     if (m->seen && !m->has_persistent_layout &&
         (c->mig_now != m->last.mig_now || m->last.health != GPU_OK))
         gpu_config_follow_mig(d, c, &m->row); /* somebody else may have changed it */
-    remember_processes(d, m);
+    gpus_remember_processes(d, m);
     gpu_done(&m->last);
     m->last = *c;
     memset(c, 0, sizeof *c);
@@ -590,61 +575,6 @@ void gpus_block_mig_mode_change(struct daemon *d, const char *uuid)
     if (commit_begin_write(d))
         log_write_error(store_set_gpu_mig_needs_reboot(d->store, uuid, &e), &e);
     d->gpus->stale = true;
-}
-
-/* ---- processes ---- */
-
-bool gpus_process_on_allocation(const struct gpu_process *p, const struct placement_item *item)
-{
-    return item->kind != ALLOCATION_SLICE || (p->gi == item->gi && p->ci == item->ci);
-}
-
-bool gpus_process_in_placement(const struct placement *place, const char *gpu_uuid,
-                               const struct gpu_process *p)
-{
-    for (size_t i = 0; i < place->count; i++)
-        if (strcmp(place->items[i].gpu_uuid, gpu_uuid) == 0 &&
-            (p->gi == NOT_AN_INSTANCE || gpus_process_on_allocation(p, &place->items[i])))
-            return true;
-    return false;
-}
-
-uint64_t gpus_job_of_process(const struct daemon *d, const char *gpu_uuid, pid_t pid)
-{
-    const struct gpu_record *m = gpus_find(d, gpu_uuid);
-    for (size_t i = 0; pid && m && m->owners && i < m->last.process_count; i++)
-        if (m->last.processes[i].pid == pid && m->owners[i])
-            return m->owners[i];
-    const struct recent_process *recent = recent_slot(d, pid);
-    return recent->pid == pid && clock_now().boot_us < recent->until_boot_us ? recent->job_id : 0;
-}
-
-/* Does a snapshot taken after `since_boot_us` show no job process on this allocation? */
-static bool allocation_is_vacant(const struct daemon *d, const struct placement_item *item,
-                                 uint64_t job_id, int64_t since_boot_us)
-{
-    const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
-    if (!m || m->last.health != GPU_OK)
-        return true; /* it cannot be queried, and accepts no jobs anyway */
-    if (d->gpus->taken.boot_us <= since_boot_us)
-        return false;
-    for (size_t i = 0; i < m->last.process_count && m->owners; i++) {
-        const struct gpu_process *p = &m->last.processes[i];
-        bool counts = item->kind == ALLOCATION_SHARE ? m->owners[i] == job_id : m->owners[i] != 0;
-        if (gpus_process_on_allocation(p, item) && counts)
-            return false;
-    }
-    return true;
-}
-
-bool gpus_placement_is_vacant(const struct daemon *d, const struct placement *p, uint64_t job_id,
-                              int64_t since_boot_us)
-{
-    for (size_t i = 0; i < p->count; i++)
-        if (!d->gpus->driver_error[0] &&
-            !allocation_is_vacant(d, &p->items[i], job_id, since_boot_us))
-            return false;
-    return true;
 }
 
 /* ---- pool and mode ---- */

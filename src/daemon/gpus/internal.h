@@ -47,6 +47,11 @@ struct gpus {
 void volatile_state_save(struct gpus *c);
 void volatile_state_restore(const struct gpus *c, struct gpu_record *m);
 
+/* ---- job_processes.c ---- */
+
+/* Keeps the owners of a GPU's processes for RECENT_PROCESS_US. Call it before replacing `last`. */
+void gpus_remember_processes(struct daemon *d, const struct gpu_record *m);
+
 /* ---- release.c ---- */
 
 bool release_covers(const struct daemon *d, const struct gpu_record *m);
