@@ -281,6 +281,12 @@ def test_start_replaces_a_daemon_that_was_upgraded_or_moved(own):
     job = own.wait_state(own.submit("--gpus", "1", *UNTIL_GO), "running")["id"]
     (old / "divvyd").unlink()
     shutil.copy(harness.PROGRAMS / "divvyd", old)
+    config = own.root / "etc/divvy/divvy.yaml"
+    valid = config.read_text()
+    config.write_text(valid + "defualt_time: 1h\n")
+    assert "defualt_time" in refusal(own.run("start", check=False))
+    assert own.show(job)["state"] == "running"  # the old daemon still answers
+    config.write_text(valid)
     assert own.json("start")["changed"]
     own.client = old.rename(new) / "divvy"
     assert own.json("start")["changed"] and own.run(*VISIBLE).stdout.strip() == of_gpus(own, "uuid")[1]

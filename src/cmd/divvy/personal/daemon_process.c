@@ -162,6 +162,20 @@ static int keep_slices(const char *root, const char *selection, struct err *e)
     return 0;
 }
 
+int personal_daemon_check_config(const char *root, struct err *e)
+{
+    auto_free char *program = libexec_daemon_path();
+    char *argv[] = { program, (char *)"--check", (char *)"--root", (char *)root, NULL };
+    const struct subprocess p = { .argv = argv, .limit_us = WAIT_US, .keep_bytes = ERR_TEXT_MAX };
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    int r = subprocess_run(&p, &end, e);
+    if (r < 0 || end.status == 0)
+        return r;
+    if (!end.output_len)
+        return err_set(e, -EIO, "%s --check exited with status %d", program, end.status);
+    return err_set(e, -EINVAL, "%.*s", (int)strcspn(end.output, "\n"), end.output);
+}
+
 int personal_daemon_start(const char *root, const char *selection, struct err *e)
 {
     auto_free char *log = file_under(root, "/divvyd.log");

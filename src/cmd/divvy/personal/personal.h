@@ -33,6 +33,8 @@ int personal_daemon_check_access(const char *root, struct err *e);
 pid_t personal_daemon_pid(const char *root);
 /* True if the caller is in a Slurm allocation, and the divvyd of `root` runs outside that one. */
 bool personal_daemon_is_in_other_allocation(const char *root);
+/* Fails if the installed divvyd would not start with the configuration of `root`. */
+int personal_daemon_check_config(const char *root, struct err *e);
 /* Starts divvyd and waits until it has read the GPUs. `selection` is for PATH_GPU_SELECTION. */
 int personal_daemon_start(const char *root, const char *selection, struct err *e);
 /* Terminates divvyd and waits for its exit. Jobs keep running. */

@@ -168,6 +168,15 @@ static int write_config(const char *root, struct err *e)
     return r < 0 ? r : file_rewrite(file, initial_config, strlen(initial_config), 0600, e);
 }
 
+static int stop_for_restart(const char *root, pid_t pid, struct err *e)
+{
+    int r = personal_daemon_check_config(root, e);
+    if (r < 0)
+        return err_wrap(e, r, "the queue keeps running, but cannot restart");
+    subcommand_note("Divvy was upgraded or moved, so the queue restarts; jobs keep running");
+    return personal_daemon_stop(pid, e);
+}
+
 /* Returns 1 if it started divvyd, and 0 if that was running. */
 static int ensure_running(const char *root, const char *selection, struct err *e)
 {
@@ -179,9 +188,9 @@ static int ensure_running(const char *root, const char *selection, struct err *e
         subcommand_note("CUDA_VISIBLE_DEVICES does not change the GPUs of a running queue");
     if (pid >= 0 && !personal_daemon_is_stale(pid))
         return 0;
-    if (pid >= 0)
-        subcommand_note("Divvy was upgraded or moved, so the queue restarts; jobs keep running");
-    int r = pid >= 0 ? personal_daemon_stop(pid, e) : write_config(root, e);
+    int r = write_config(root, e);
+    if (r == 0 && pid >= 0)
+        r = stop_for_restart(root, pid, e);
     if (r == 0)
         r = personal_daemon_start(root, pid >= 0 ? "" : selection, e);
     personal_directory_keep(root);
