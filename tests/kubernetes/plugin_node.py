@@ -31,6 +31,13 @@ class Node:
         self.plugin.kill()
         self.plugin.wait()
 
+    def restart_with(self, option: str) -> None:
+        """Stops the plugin gracefully, because the kubelet rejects the pods that arrive just after a kill."""
+        self.plugin.terminate()
+        self.plugin.wait(harness.PATIENCE)
+        self.options = *self.options, option
+        self.start()
+
     def registrations(self) -> int:
         return self.log.read_text().count(f"{SMALL} is registered with the kubelet")
 

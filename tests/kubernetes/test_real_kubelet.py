@@ -115,6 +115,7 @@ def test_a_second_plugin_follows_when_the_first_has_ended(node: Node, cluster: C
     until(lambda: cluster.runs("a"), "the first serves on", 60, 0.2)
     first.terminate()
     first.wait(harness.PATIENCE)
+    until(lambda: cluster.offers(SMALL) == 0, "the scheduler knows that the first has gone", 60, 0.2)
     node.start()
     cluster.create("b", SMALL)
     until(lambda: cluster.runs("b"), "the second serves", 60, 0.2)

@@ -128,9 +128,7 @@ def test_a_new_version_under_a_crowd_loses_no_pod(node: Node, cluster: Cluster) 
 
 
 def test_a_pod_runs_on_a_slice_that_did_not_exist(node: Node, cluster: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
-    node.kill()
-    node.options = *node.options, "--cut-after=1"
-    node.start()
+    node.restart_with("--cut-after=1")
     began = time.monotonic()
     Crowd(cluster).create("half", HALF, 3600)
     until(lambda: cluster.runs("half"), "it runs", 120, 0.1)
@@ -140,9 +138,7 @@ def test_a_pod_runs_on_a_slice_that_did_not_exist(node: Node, cluster: Cluster, 
 
 
 def test_pods_that_come_together_get_a_slice_each(node: Node, cluster: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
-    node.kill()
-    node.options = *node.options, "--cut-after=1"
-    node.start()
+    node.restart_with("--cut-after=1")
     began, pods, crowd = time.monotonic(), [f"one{i}" for i in range(6)], Crowd(cluster)
     for pod in pods:
         crowd.create(pod, SMALL, 3600)
@@ -159,9 +155,7 @@ def test_a_pod_that_waits_gets_a_whole_card_cut(node: Node, cluster: Cluster) ->
     node.box.divvy.run("layout", "apply", "--wait", "--yes", layout)
     node.box.divvy.run("mode", "gpu0", "auto")
     until(lambda: cluster.offers(CARD) == 1, "the whole card", 60, 0.2)
-    node.kill()
-    node.options = *node.options, "--cut-after=1"
-    node.start()
+    node.restart_with("--cut-after=1")
     Crowd(cluster).create("first", HALF, 3600)
     until(lambda: cluster.runs("first"), "it runs", 120, 0.1)
     assert cluster.offers(CARD) == 0
