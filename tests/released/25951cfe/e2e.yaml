@@ -190,6 +190,19 @@
   replace:
     - [test_slurm, ' Gres=gpu:', ' CPUs=8 Gres=gpu:']
 
+- class: wording
+  cause: Every stop now writes one sentence of the same form to the job's error output.
+  replace:
+    - [test_container, 'output.read_text().split()[:3]', '[line for line in output.read_text().splitlines() if not line.startswith("divvy: ")][:3]']
+
+- class: corrected
+  cause: The first job by fair-share takes over a due reservation even if its time limit is longer.
+  replace:
+    - [test_replay, 'one["late"]) == (3, 1)', 'one["late"]) == (3, 2)']
+    - [test_replay, 'table[2].endswith("67%")', 'table[2].endswith("33%")']
+    - [test_replay, 'row.endswith(",3,1")', 'row.endswith(",3,2")']
+    - [test_replay, 'eight["late"]) == (3, 0)', 'eight["late"]) == (3, 1)']
+
 - class: corrected
   cause: >-
     replay counted a job twice if overlapping exports repeated it. The tests' copies get IDs of their own.

@@ -122,6 +122,11 @@
     test_slurm_diff: "49"
 
 - class: corrected
+  cause: The limit of a job without --time is max_time.
+  sites:
+    test_reference_servers: "31"
+
+- class: corrected
   cause: >-
     replay counted a job twice if overlapping exports repeated it. The tests' copies get IDs of their own, and an edited
     row also a matching value in the new column "eligible".
