@@ -194,6 +194,8 @@
   cause: Every stop now writes one sentence of the same form to the job's error output.
   replace:
     - [test_container, 'output.read_text().split()[:3]', '[line for line in output.read_text().splitlines() if not line.startswith("divvy: ")][:3]']
+    - [test_slurm_commands, '(box.folder / "log").read_text() == "asked 0',
+       '"".join(line for line in open(box.folder / "log") if not line.startswith("divvy: ")) == "asked 0']
 
 - class: corrected
   cause: The first job by fair-share takes over a due reservation even if its time limit is longer.

@@ -78,6 +78,8 @@
     test_mps: "188.1 188.2 256 272"
   replace:
     - [test_container, 'output.read_text().split()[:3]', '[line for line in output.read_text().splitlines() if not line.startswith("divvy: ")][:3]']
+    - [test_slurm_commands, '(box.folder / "log").read_text() == "asked 0',
+       '"".join(line for line in open(box.folder / "log") if not line.startswith("divvy: ")) == "asked 0']
 
 - class: corrected
   cause: The limit of a job without --time is max_time.

@@ -54,11 +54,16 @@
     - [test_remote_hosts, 'gres/gpu=1,gres/unit=', 'gres/gpu=1,billing={units},gres/unit=']
     - [test_remote_hosts, '[("gpu1 of ada", "auto")]', '[]']
 
+- class: corrected
+  cause: A booking's end was the time limit of a job in it, even if nobody needed the GPU then.
+  replace:
+    - [kill_stories, 'assert 0 < w.rows("SELECT limit_us FROM jobs', 'assert 0 == w.rows("SELECT limit_us FROM jobs']
+
 - class: added
   cause: The subcommands start and stop, --gpus 0.5, the unit divvy-user@.service, and keys in JSON.
   sites:
     test_cli: "83 89"
-    test_openapi: "153/79 172/79 189/79"
+    test_openapi: "153/79 166/79 172/79 189/79"
     test_setup: "227.2"
   replace:
     - [test_first_guesses, '("start", ', '("start train.py", ']
