@@ -215,6 +215,12 @@ static void pass_signal(struct replica *r, const struct signalfd_siginfo *info)
         check_stop(&r->alive);
         r->supervisor_terminates = r->supervisor_terminates || delivered;
     }
+    /*
+     * The supervisor misses a server that starts while it lists the processes. One that has not
+     * loaded has no requests to finish, so a second SIGTERM costs nothing.
+     */
+    if (sig == SIGTERM && !r->status.loaded)
+        delivered = false;
     if (!delivered && r->server)
         (void)kill(sig == SIGTERM ? -r->server : r->server, sig); /* it may have exited */
 }

@@ -222,6 +222,15 @@ def test_signals_reach_the_server_once(replica):
     assert replica.exit_status() == -signal.SIGKILL and replica.log.read_text().count("got SIG") == 2
 
 
+def test_a_server_stops_that_started_after_the_supervisor_listed_the_processes(replica, box):
+    replica.set("loading")
+    replica.start().wait(lambda s: s["ready"]["text"] == "/health returned 503", "the server answers")
+    supervisor = box.folder / "divvy-supervise"  # it signals only divvy-replica
+    supervisor.symlink_to("/bin/sh")
+    with subprocess.Popen([supervisor, "-c", f"kill {replica.process.pid}; read line"], stdin=subprocess.PIPE):
+        assert replica.exit_status() == -signal.SIGTERM
+
+
 def test_secrets_as_editors_save_them(replica, box):
     pem = " -----BEGIN\r\n a \r\n-----END "
     files = {"A": "sk-1\r\n".encode("utf-8-sig"), "B": "sk-1\r\n".encode("utf-16"), "C": b"\n sk-1 \t\n\n", "D": b"a b\r",
