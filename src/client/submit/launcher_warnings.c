@@ -62,10 +62,10 @@ static bool names_node_launcher(const char *text)
 
 static bool spreads_over_nodes(const struct job_spec *s)
 {
+    auto_free char *script = s->script ? text_dup(s->script) : script_of(s);
     for (char *const *word = s->argv; *word; word++)
         if (names_node_launcher(*word))
             return true;
-    auto_free char *script = s->script ? text_dup(s->script) : script_of(s);
     return script && names_node_launcher(script);
 }
 
