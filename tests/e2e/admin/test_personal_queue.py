@@ -288,8 +288,10 @@ def test_start_replaces_a_daemon_that_was_upgraded_or_moved(own):
     assert own.show(job)["state"] == "running"  # the old daemon still answers
     config.write_text(valid)
     assert own.json("start")["changed"]
+    config.unlink()
     own.client = old.rename(new) / "divvy"
     assert own.json("start")["changed"] and own.run(*VISIBLE).stdout.strip() == of_gpus(own, "uuid")[1]
+    assert config.read_text() == valid
     assert (own.show(job)["state"], own.show(job)["attempt"]) == ("running", 1)
 
 
