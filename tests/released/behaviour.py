@@ -28,7 +28,7 @@ cards: {default: {pool: queue, mode: auto}}
 """
 JOB_FIELDS = "argv", "request", "tasks", "limit_us", "mem_bytes", "cpu_milli"
 HOST_VARIABLES = re.compile(r"PATH|HOME|SHELL|SHLVL|_|.*_PORT|.*_PID|.*NODELIST|.*NODENAME|.*_HOST|"
-                            r"SLURM_CLUSTER_NAME")
+                            r"SLURM_CLUSTER_NAME|SLURM_JOB_(START|END)_TIME")
 MASKS = ((r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?Z?", "<timestamp>"),
          (r"MIG-[0-9a-f-]{36}", "MIG-<uuid>"), (r"(?m)(?<=\w )(\d+[ms])+$", "<elapsed>"))
 TIMED_COLUMNS = re.compile(r"SINCE|ENDED|RAN|FOR|UNTIL|IDLE|BUSY|USED|LEVEL|(?!ASKED).*-H|(?!asked).*_hours")

@@ -10,6 +10,12 @@ import harness
 OLD = pathlib.Path(os.environ["DIVVY_RELEASED"]).resolve() / "src"
 CONFIG = "mode_hold: 0s\ngpus:\n  default: {pool: queue, mode: auto}\n"
 QUIET = "--output", "/dev/null"
+BEFORE_0_5 = os.environ["DIVVY_RELEASE"] == "a5f721b2"
+
+
+def only_before_0_5(test):
+    """The test is of a feature that 0.4.0 lacks."""
+    return test if BEFORE_0_5 else None
 
 
 def switch_to(divvy, programs):
@@ -46,6 +52,7 @@ def test_the_release_takes_over_todays_jobs(box):
     assert [divvy.wait(job)["exit_status"] for job in (stuck, ended, running)] == [0, 3, 3]
 
 
+@only_before_0_5
 def test_the_release_waits_for_the_whole_array_of_an_aftercorr(divvy, box):
     good, bad = (divvy.submit("--hold", "--array", "0-2", *QUIET, "--", "true") for _ in range(2))
     after_good, after_bad, freed = (divvy.submit("--array", "0-2", "-d", f"aftercorr:{array}", *QUIET, "--", "true")
@@ -66,6 +73,7 @@ def test_the_release_waits_for_the_whole_array_of_an_aftercorr(divvy, box):
     assert (divvy.wait(after_bad + 1)["state"], divvy.show(after_bad + 2)["state"]) == ("completed", "pending")
 
 
+@only_before_0_5
 def test_the_release_ignores_a_limit_on_failures(divvy, box):
     sweep = divvy.submit("--array", "0-3%1", "--max-failures", 1, *QUIET, "--", "false")
     harness.until(lambda: divvy.show(sweep + 3)["hold"], "the sweep is held")
@@ -90,10 +98,11 @@ def test_the_release_leaves_results_in_a_snapshot(divvy, box):
     divvy.run("wait", running)
     divvy.run("release", pending)
     divvy.run("wait", pending)
-    assert ((project / "first").exists(), (project / "second").exists()) == (True, False)
+    assert ((project / "first").exists(), (project / "second").exists()) == (True, not BEFORE_0_5)
     assert pathlib.Path(divvy.show(pending)["cwd"], "second").exists()
 
 
+@only_before_0_5
 def test_the_release_keeps_the_limit_of_a_job_without_time(box):
     divvy, week_us = box.divvy, 7 * 86400 * 10**6
     box.machine.up("a100-80gb")
@@ -107,6 +116,7 @@ def test_the_release_keeps_the_limit_of_a_job_without_time(box):
         divvy.run("cancel", job)
 
 
+@only_before_0_5
 def test_the_release_waits_for_no_directory_or_rerun(divvy, box):
     home = box.folder / "home"
     home.mkdir()

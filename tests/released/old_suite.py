@@ -34,7 +34,8 @@ HERE = pathlib.Path(__file__).resolve().parent
 SOURCE = HERE.parents[1]
 BUILD = pathlib.Path(os.environ.get("DIVVY_BUILD") or SOURCE / "build/check-gcc").resolve()
 CLASSES = ("wording", "added", "corrected", "internals")
-NEXT_RELEASE = {"64b4e49": "25951cfe", "5fc1ebdd": "baa5cb93", "baa5cb93": "a5f721b2", "a5f721b2": "HEAD"}
+NEXT_RELEASE = {"64b4e49": "25951cfe", "5fc1ebdd": "baa5cb93", "baa5cb93": "a5f721b2", "a5f721b2": "20566477",
+                "20566477": "HEAD"}
 WORKERS = 4 * len(os.sched_getaffinity(0))  # the tests mostly wait
 
 
@@ -44,7 +45,7 @@ class Suite:
         self.dir = SOURCE / f"build/long/released-e2e-{commit}"
         self.tree, self.results = self.dir / "tree", self.dir / "results"
         self.listed, self.replacements = {}, []
-        for group in yaml.safe_load((HERE / commit / "e2e.yaml").read_text()):
+        for group in yaml.safe_load((HERE / commit / "e2e.yaml").read_text()) or []:
             assert group["class"] in CLASSES and group["cause"], group
             self.listed.update({(name, site): group["class"]
                                 for name, sites in group.get("sites", {}).items() for site in sites.split()})

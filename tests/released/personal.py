@@ -107,16 +107,23 @@ def own_name():
     return str(os.getuid())
 
 
+def start(server):
+    """Starts the queue with its edited configuration, and returns its directory."""
+    server.shell("CUDA_VISIBLE_DEVICES=1 divvy start", USER)
+    queue = pathlib.Path(server.divvy("status", user=USER)["root"])
+    with open(queue / CONFIG, "a") as file:
+        file.write(EDITS)
+    server.shell("divvy reload", USER)
+    return queue
+
+
 def fill(server, home):
     """Returns the queue's directory and its jobs. Afterwards nothing of it runs."""
     simulator = shlex.join(f"{name}={value}" for name, value in server.env.items() if name.startswith(("DIVVY_", "LD_")))
     install_train(home, f'[ "$2" != 1 ] || exec env {simulator} {server.folder}/programs/divvy-probe --mem 5G --load 10 --seconds 6\n'
                         "until [ -e go ]; do sleep 0.1; done")
-    server.shell("CUDA_VISIBLE_DEVICES=1 divvy start", USER)
-    queue = pathlib.Path(server.divvy("status", user=USER)["root"])
-    with open(queue / CONFIG, "a") as file:
-        file.write(EDITS)
-    server.shell(f"set -e; divvy reload; {SUBMISSIONS}", USER)
+    queue = start(server)
+    server.shell(f"set -e; {SUBMISSIONS}", USER)
 
     def states():
         return [job["state"] for job in sorted(server.divvy("queue", "--all", user=USER)["jobs"], key=lambda job: job["id"])]
@@ -128,17 +135,22 @@ def fill(server, home):
     return queue, jobs
 
 
+def store(box, queue, target):
+    home = box.folder / "home" / USER
+    with contextlib.closing(sqlite3.connect(queue / LIB / "divvy.db")) as db:
+        db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+        (boot,), = db.execute("SELECT boot_id FROM boots").fetchall()
+    shutil.copytree(queue, target / "queue", copy_function=shutil.copyfile,
+                    ignore=shutil.ignore_patterns("run", "spare", "backup", ".new-*", "*.log", "divvy.db-*"))
+    replace(target / "queue", {str(home): HOME, str(box.folder): "/box", boot: EARLIER_BOOT})
+
+
 def record(target):
     shutil.rmtree(target, ignore_errors=True)
     with harness.Box() as box, desk(box) as server:
         home = box.folder / "home" / USER
         queue, jobs = fill(server, home)
-        with contextlib.closing(sqlite3.connect(queue / LIB / "divvy.db")) as db:
-            db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
-            (boot,), = db.execute("SELECT boot_id FROM boots").fetchall()
-        shutil.copytree(queue, target / "queue", copy_function=shutil.copyfile,
-                        ignore=shutil.ignore_patterns("run", "spare", "backup", ".new-*", "*.log", "divvy.db-*"))
-        replace(target / "queue", {str(home): HOME, str(box.folder): "/box", boot: EARLIER_BOOT})
+        store(box, queue, target)
         links = {path.name: os.readlink(path) for path in (home / STATE).iterdir() if path.is_symlink()}
         for name, value in ("jobs", jobs), ("link", links):
             (target / f"{name}.json").write_text(json.dumps(value, indent=1).replace(str(home), HOME) + "\n")
