@@ -18,7 +18,7 @@ def text_in(chat, body):
     """As each service documents its text message. A KeyError is a malformed one."""
     if chat == "Feishu":
         return {"text": body["content"]["text"]}[body["msg_type"]]
-    if chat == "WeCom":
+    if chat in ("WeCom", "DingTalk"):
         return {"text": body["text"]["content"]}[body["msgtype"]]
     return body["text"]
 
@@ -27,6 +27,7 @@ ANSWERS = {
     "Slack": ((200, "ok"), (400, "no_text")),
     "Feishu": ((200, '{"StatusCode":0,"code":0,"msg":"success"}'), (200, '{"code":19002,"msg":"params error"}')),
     "WeCom": ((200, '{"errcode":0,"errmsg":"ok"}'), (200, '{"errcode":40008,"errmsg":"invalid message type"}')),
+    "DingTalk": ((200, '{"errcode":0,"errmsg":"ok"}'), (200, '{"errcode":300001,"errmsg":"param error"}')),
 }
 
 
@@ -48,8 +49,12 @@ class Webhook(http.server.BaseHTTPRequestHandler):
         self.wfile.write(answer.encode())
 
     def fail(self, status):
-        """With None, the connection closes without a response."""
-        if status:
+        """With None, the connection closes without a response. With 200, the body has Feishu's code for its rate limit."""
+        if status == 200:
+            self.send_response(status)
+            self.end_headers()
+            self.wfile.write(b'{"code": 11232}')
+        elif status:
             self.send_error(status)
 
     def log_message(self, *_):
@@ -65,6 +70,8 @@ class Site:
         self.file = box.divvy.root / "etc/divvy/notify.conf"
         for folder in "etc/divvy", "run/divvy":
             (box.divvy.root / folder).mkdir(0o755, parents=True, exist_ok=True)
+        (box.folder / "bin").mkdir()
+        (box.folder / "bin/sleep").symlink_to(shutil.which("true"))  # run() retries without pauses
         self.use("Slack")
 
     def use(self, chat, body=None):
@@ -115,7 +122,7 @@ def test_faults_reach_the_chat_and_ordinary_work_does_not(site, box):
 def test_a_users_text_stays_text(site, chat):
     site.use(chat)
     reason = '", "x": "\\ {message} & $(id) `id` %s\nBcc: x <!channel> <at user_id="all"> 显存不足\udcff'
-    assert site.run(event="service", service="chat", reason=reason + "长" * 1000).returncode == 0
+    assert site.run(event="quarantine", slices="gpu0", reason=reason + "长" * 1000).returncode == 0
     (text,) = site.messages
     assert '", "x": "\\ {message} & $(id) `id` %s Bcc: x ‹!channel› ‹at user_id="all"› 显存不足长' in text
     assert len(text.encode()) <= 2048
@@ -135,14 +142,29 @@ def test_failing_services_are_limited_and_hide_no_gpu_fault(site):
 
 
 def test_mail_has_only_its_own_headers_and_is_sent_although_the_webhook_is_down(site, box):
-    (box.folder / "bin").mkdir()
     (box.folder / "bin/sendmail").write_text(f"#!/bin/sh\ncat > '{box.folder}/mail'\n")
     (box.folder / "bin/sendmail").chmod(0o755)
     site.use("Slack", 'mail = a@example.org, b@example.org\nbody = {"other": "{message}"}')
-    assert site.run(event="service", service="chat", reason="\r\nBcc: x@example.org\n\n.\n").returncode == 1
+    assert site.run(event="quarantine", slices="gpu0", reason="\r\nBcc: x@example.org\n\n.\n").returncode == 1
     head, body = (box.folder / "mail").read_text().split("\n\n")
     assert head.startswith("To: a@example.org, b@example.org\nSubject: Divvy on ") and "Bcc" not in head
-    assert "service chat has failed" in body and "Bcc: x@example.org" in body
+    assert "gpu0 is quarantined" in body and "Bcc: x＠example.org" in body
+
+
+def test_a_message_mentions_nobody_and_omits_the_output_of_a_service(site):
+    site.run(event="service", service="chat", reason="chat.0 starts again now: wrong password hunter2")
+    site.run(event="health", slices="gpu0/1g.10gb@4", state="sick", reason="@everyone @@here")
+    service, health = site.messages
+    assert service.endswith(": service chat has failed. Run: divvy service show chat")
+    assert "gpu0/1g.10gb@4 is sick: ＠everyone ＠＠here" in health
+
+
+@pytest.mark.parametrize("line", ['%s', '"%s"', "'%s' # Slack", '%s\t# "Slack" # needs {message}'])
+def test_a_comment_after_a_setting_is_not_part_of_its_value(site, line):
+    body = line % '{"text": "{message} #gpus"}'
+    site.file.write_text(f"mail = # nobody\nwebhook = http://127.0.0.1:{site.port}/Slack  # the lab's\nbody = {body}\n")
+    assert site.run("--test").returncode == 0
+    assert site.messages[0].endswith("this is a test message. #gpus")
 
 
 def test_the_file_as_an_editor_on_windows_saves_it(site):
@@ -160,7 +182,7 @@ def test_a_wrong_file_is_explained(site, content, cause):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("outage", [None, 429, 503])
+@pytest.mark.parametrize("outage", [None, 200, 400, 429, 503])
 def test_a_fault_outlasts_an_outage_of_the_chat_and_a_test_message_reports_it(site, outage):
     site.outages += [outage] * 2
     assert site.run("--test").returncode == 1
