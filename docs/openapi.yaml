@@ -2653,6 +2653,17 @@ components:
         cwd: {type: string, nullable: true, description: Visible only to the owner and operators}
         argv: {type: array, nullable: true, items: {type: string}, description: Visible only to the owner and operators}
         script: {type: string, nullable: true, description: Visible only to the owner and operators}
+        notes:
+          type: array
+          maxItems: 32
+          description: "Divvy's advice about the latest attempt. Absent if there is none, and in lists of jobs. Visible only to the owner and operators"
+          items:
+            type: object
+            required: [text]
+            properties:
+              text: {type: string, description: "A sentence for people, which may be reworded in any release"}
+              topic: {type: string, description: A later note on the same topic replaces this one}
+              detail: {type: boolean, description: "Present and true if `divvy wait` does not print it"}
     ManyTasks:
       type: object
       additionalProperties: false

@@ -34,6 +34,35 @@ static void set_failure(struct attempt *a, enum exit_kind kind, const char *text
     text_fit(a->failure, sizeof a->failure, text);
 }
 
+/* ---- notes ------------------------------------------------------------- */
+
+static void advise_client(struct attempt *a, struct job_note note)
+{
+    if (a->on_terminal && note.kind == JOB_NOTE_ADVICE)
+        attach_note(&a->attach, note.text);
+}
+
+void attempt_add_note(struct attempt *a, const char *text, enum job_note_kind kind)
+{
+    struct err e = ERR_INIT;
+    if (!a->notes)
+        a->notes = json_array();
+    if (!job_notes_add(a->notes, (struct job_note){ .text = text, .kind = kind }))
+        return;
+    if (jobdir_write_notes(a->dir, a->notes, &e) < 0)
+        log_line(LOG_WARN, "cannot record a note: %s", e.text);
+    advise_client(a, job_notes_at(a->notes, json_array_size(a->notes) - 1));
+}
+
+static void advise_first_client(struct attempt *a)
+{
+    int streams[3];
+    attach_streams(&a->attach, streams);
+    a->on_terminal = isatty(streams[STDERR_FILENO]);
+    for (size_t i = 0; i < json_array_size(a->notes); i++)
+        advise_client(a, job_notes_at(a->notes, i));
+}
+
 /* ---- termination ------------------------------------------------------- */
 
 static void on_last_task_exit(struct attempt *a)
@@ -419,6 +448,8 @@ void attempt_release(struct attempt *a)
     int dev_null = open("/dev/null", O_RDONLY | O_CLOEXEC);
     a->stage = STAGE_RUNNING;
     a->oom_us = boot_us() + CLOCK_SECOND;
+    if (a->spec->job.attached)
+        advise_first_client(a);
     for (unsigned i = 0; attempt_own_tasks(a->spec) > 1 && i < attempt_own_tasks(a->spec); i++)
         task_await(&a->tasks[i].process);
     for (unsigned i = 0; i < attempt_own_tasks(a->spec); i++) {

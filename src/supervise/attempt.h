@@ -10,6 +10,7 @@
 #ifndef DIVVY_SUPERVISE_ATTEMPT_H
 #define DIVVY_SUPERVISE_ATTEMPT_H
 
+#include "core/job/output/job_notes.h"
 #include "host/jobdir/jobdir.h"
 #include "supervise/attach_server.h"
 #include "supervise/signals/termination.h"
@@ -52,6 +53,8 @@ struct attempt {
     struct termination ending; /* the signals of STAGE_TERMINATING and STAGE_CLEANUP */
     struct forwarded_signal passed;
     int64_t noted_us; /* cursor for jobdir_read_note */
+    json_t *notes;    /* see attempt_add_note; NULL: none */
+    bool on_terminal; /* the standard error of `divvy run` is a terminal */
     struct shell_guard shell_guard;
     struct worker_guard workers;
     int64_t listen_at_us; /* when to create a batch job's attach socket; 0: not scheduled */
@@ -77,6 +80,12 @@ struct attempt {
  * written, because the job never started or its directory was removed.
  */
 int attempt_run(int dir, struct jobdir_spec *spec, struct err *e);
+
+/*
+ * Adds a note for the job's owner, at any time before `exit` is written. It is visible once the job
+ * has started or ended. A repeated text is ignored, and a failure is only logged.
+ */
+void attempt_add_note(struct attempt *a, const char *text, enum job_note_kind kind);
 
 /* For attempt_run.c. */
 /* The number of tasks to spawn. With srun only the first is spawned; srun starts the others. */

@@ -269,6 +269,7 @@ int attempt_run(int dir, struct jobdir_spec *spec, struct err *e)
     r = finish(&a, r == 0, e);
     jobdir_started_done(&a.started);
     free(a.tasks);
+    json_decref(a.notes);
     shell_guard_done(&a.shell_guard);
     worker_guard_done(&a.workers);
     return r;

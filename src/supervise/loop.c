@@ -89,10 +89,13 @@ static void drain(int fd)
 
 static void deliver_note(struct attempt *a)
 {
-    auto_free char *text = jobdir_read_note(a->dir, &a->noted_us);
-    if (text && a->spec->job.attached)
+    bool is_advice = false;
+    auto_free char *text = jobdir_read_note(a->dir, &a->noted_us, &is_advice);
+    if (!text || (is_advice && !a->on_terminal))
+        return;
+    if (a->spec->job.attached)
         attach_note(&a->attach, text);
-    else if (text)
+    else
         output_note_add(a->spec, text);
 }
 

@@ -14,6 +14,7 @@
 #include "core/job/job_field_table.h"
 #include "core/messages/reason.h"
 #include "core/messages/share_usage.h"
+#include "core/job/output/job_notes.h"
 
 /* The state "pending" is displayed as "waiting". */
 static const char *state_word(const struct job_view *v)
@@ -579,6 +580,8 @@ void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen
     row_preempted(&t, v, now_wall_us);
     rows_end(&t, v);
     rows_size_notes(&t, v);
+    for (size_t i = 0; i < json_array_size(v->notes); i++)
+        row(&t, "note", job_notes_at(v->notes, i).text);
     rows_private(&t, v);
     table_draw(&t, s, ret);
 }

@@ -108,6 +108,8 @@ static void put_private(json_t *j, const struct job_view *v, const json_t *value
     job_fields_put(j, &actual, JOB_FORM_OWNER);
     json_put(j, "outputs", outputs(&actual));
     json_put(j, "argv", v->argv ? json_strv(task.argv) : json_null());
+    if (json_array_size(v->notes))
+        json_put(j, "notes", json_incref(v->notes));
 }
 
 static const char *const enforced_names[] = { "memory", "cpu", "cpus", "pids" };
@@ -317,6 +319,7 @@ int job_view_from_json(json_t *j, struct job_view *ret, struct err *e)
     if (argv)
         v.argv = borrow_strv(argv);
     v.request.count = MAX_OF(v.request.count, v.total_count);
+    v.notes = json_object_get(j, "notes");
     v.json = json_incref(j);
     *ret = v;
     return 0;

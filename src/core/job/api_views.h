@@ -80,6 +80,7 @@ struct job_view {
     enum wording wording;      /* how a client words this job's reasons; not part of the JSON */
     const char *dependency;    /* as submitted, or NULL */
     const char *recall_signal; /* likewise */
+    json_t *notes;             /* see output/job_notes.h; private, not in lists; may be NULL */
     json_t *json;              /* owns the strings of a parsed view; otherwise NULL */
     char *local_text;          /* `reason` as reworded by the client; owned; may be NULL */
 };

@@ -29,6 +29,7 @@
 #include "daemon/jobs/stop.h"
 #include "host/jobdir/pytorch_hook.h"
 #include "daemon/gpus/fault_quarantine.h"
+#include "daemon/jobs/notes/notes.h"
 
 /* How long the end of an attempt may wait for a snapshot that shows its slices free. */
 #define CLEAR_WAIT_US (30 * CLOCK_SECOND)
@@ -373,6 +374,7 @@ static void take_started(struct job *j, int dir)
     struct daemon *d = j->daemon;
     struct attempt *a = j->attempt;
     struct jobdir_started s = JOBDIR_STARTED_INIT;
+    job_import_notes(j, dir);
     if (a->supervisor || jobdir_read_started(dir, &s, &e) < 0)
         return; /* already read, or not written yet */
     bool this_boot = strcmp(s.boot_id, clock_boot_id()) == 0;

@@ -31,7 +31,7 @@ bool attempt_has_note(const struct job *j, const char *topic)
     int64_t at_us = 0;
     if (open_dir(j, &dir, NULL) < 0 || !jobdir_has_note(dir))
         return false;
-    auto_free char *text = jobdir_read_note(dir, &at_us);
+    auto_free char *text = jobdir_read_note(dir, &at_us, NULL);
     return text && strstr(text, topic);
 }
 

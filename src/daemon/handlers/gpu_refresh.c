@@ -72,6 +72,7 @@ void handlers_close(struct daemon *d)
     handlers_free_scratch(d);
     free(a->refresh_waiters);
     free(a->words);
+    json_decref(a->notes);
     free(a);
     d->handlers = NULL;
 }

@@ -20,6 +20,7 @@
 #include "daemon/events/gpu_log.h"
 #include "daemon/api/route.h"
 #include "core/messages/phrase.h"
+#include "daemon/store/history/job_notes.h"
 
 void handlers_open(struct daemon *d)
 {
@@ -94,6 +95,8 @@ static int add_spec(struct daemon *d, uint64_t id, struct job_view *v, struct er
     if (r < 0)
         return r == -EILSEQ ? store_explain_damage(d->store, r, e) : r;
     job_view_add_spec(&d->handlers->spec, v);
+    json_decref(d->handlers->notes);
+    v->notes = d->handlers->notes = store_job_notes(d->store, id, v->attempt);
     if (!d->cgroup_root[0] && (v->mem_bytes || v->cpu_milli))
         v->enforced = 0; /* known also before and after the job runs */
     return 0;

@@ -40,6 +40,7 @@ struct handlers {
     char **words;
     size_t word_count, word_alloc;
     struct job_spec spec;
+    json_t *notes; /* of the same job */
     struct placement place;
     struct reason why; /* of the job in the last view */
     struct config_warnings config_warnings;

@@ -26,6 +26,7 @@
 #define TRASH_PREFIX TEMPORARY "gone-"
 #define SPEC "spec.json"
 #define NOTE "note"
+#define NOTES "notes"
 #define SIGNAL "signal-" /* followed by a timestamp, so that names sort by age */
 
 static const char *const stop_names[] = { "none",    "cancel", "preempt",
@@ -335,13 +336,25 @@ int jobdir_stop(int dir, enum jobdir_stop reason, const struct jobdir_notice *n,
     return publish(dir, "stop", j, NULL, e);
 }
 
-int jobdir_write_note(int dir, const char *text, struct err *e)
+static int write_note(int dir, const char *text, bool advice, struct err *e)
 {
     json_t *j = json_object();
     json_put_u64(j, "v", JOBDIR_VERSION);
     json_put_i64(j, "at_us", clock_now().boot_us);
     json_put_text(j, "text", text);
+    if (advice)
+        json_put_bool(j, "advice", true);
     return publish(dir, NOTE, j, NULL, e);
+}
+
+int jobdir_write_note(int dir, const char *text, struct err *e)
+{
+    return write_note(dir, text, false, e);
+}
+
+int jobdir_write_advice(int dir, const char *text, struct err *e)
+{
+    return write_note(dir, text, true, e);
 }
 
 bool jobdir_has_note(int dir)
@@ -354,7 +367,7 @@ void jobdir_drop_note(int dir)
     (void)unlinkat(dir, NOTE, 0); /* there may be no note */
 }
 
-char *jobdir_read_note(int dir, int64_t *last_us)
+char *jobdir_read_note(int dir, int64_t *last_us, bool *ret_advice)
 {
     auto_json json_t *j = NULL;
     if (read_json(dir, NOTE, &j, NULL) < 0)
@@ -364,7 +377,25 @@ char *jobdir_read_note(int dir, int64_t *last_us)
     if (!text || at_us == *last_us)
         return NULL;
     *last_us = at_us;
+    if (ret_advice)
+        *ret_advice = json_is_true(json_object_get(j, "advice"));
     return text_dup(text);
+}
+
+int jobdir_write_notes(int dir, json_t *notes, struct err *e)
+{
+    json_t *j = json_object();
+    json_put_u64(j, "v", JOBDIR_VERSION);
+    json_put(j, "notes", json_incref(notes));
+    return publish(dir, NOTES, j, NULL, e);
+}
+
+json_t *jobdir_read_notes(int dir)
+{
+    auto_json json_t *j = NULL;
+    if (read_json(dir, NOTES, &j, NULL) < 0)
+        return NULL;
+    return json_incref(json_object_get(j, "notes"));
 }
 
 int jobdir_write_limit(int dir, int64_t limit_us, struct err *e)

@@ -11,6 +11,7 @@
  *   stop       divvyd's request to terminate the job, with the reason
  *   signal-N   divvyd's request to signal the job; removed by the supervisor
  *   note       a message from divvyd for the job's output
+ *   notes      the supervisor's notes for the job's owner, which divvyd stores
  *   exit       written by the supervisor once no process of the attempt is left
  *
  * Invariants. Each file is written once and appears atomically, by rename; only a `stop` with a
@@ -215,13 +216,22 @@ struct jobdir_notice {
  * restarted divvyd does not repeat it. Not synced.
  */
 int jobdir_write_note(int dir, const char *text, struct err *e);
+/* The same for advice, which only a client on a terminal gets. */
+int jobdir_write_advice(int dir, const char *text, struct err *e);
 bool jobdir_has_note(int dir);
 void jobdir_drop_note(int dir);
 /*
  * Returns the note if it is new, otherwise NULL. `*last_us` identifies the last note read; start
- * with 0. The caller frees.
+ * with 0. `ret_advice` may be NULL. The caller frees.
  */
-char *jobdir_read_note(int dir, int64_t *last_us);
+char *jobdir_read_note(int dir, int64_t *last_us, bool *ret_advice);
+
+/* ---- notes -------------------------------------------------------------- */
+
+/* Replaces the supervisor's list of notes (core/job/output/job_notes.h). Not synced. */
+int jobdir_write_notes(int dir, json_t *notes, struct err *e);
+/* Returns a new reference, or NULL if the file is missing or unreadable. */
+json_t *jobdir_read_notes(int dir);
 
 /* ---- limit -------------------------------------------------------------- */
 

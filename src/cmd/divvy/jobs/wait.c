@@ -9,6 +9,7 @@
 #include "client/rpc/outage.h"
 #include "client/rpc/single_request.h"
 #include "client/submit/submission.h"
+#include "cmd/divvy/sweep/note_groups.h"
 #include "cmd/divvy/sweep/task_result.h"
 #include "core/job/job_array.h"
 
@@ -23,6 +24,7 @@ struct wait_call {
     int64_t end_us;       /* a boot time; INT64_MAX: none */
     struct text reported; /* the last cause of a failed start */
     json_t *errors;       /* the keys of the errors that were reported */
+    struct note_groups notes;
     size_t unsuccessful, unfinished, unnamed, rerun;
 };
 
@@ -189,6 +191,14 @@ static void report_unnamed(const struct wait_call *call)
         subcommand_note("%zu more have not ended", call->unfinished - FAILURES_NAMED);
 }
 
+static void report_notes(const struct note_groups *notes)
+{
+    for (size_t i = 0; i < notes->count; i++) {
+        auto_free char *line = note_group_line(&notes->items[i]);
+        subcommand_note("%s", line);
+    }
+}
+
 /* True for the last task of an array that is waited for as a whole. */
 static bool ends_array(const struct job_id_arg *id, const struct job_view *v)
 {
@@ -220,6 +230,7 @@ static int wait_one(const struct session *s, struct client *c, struct wait_call 
         report_failure(call, &v);
     if (!job_state_ended(v.state) && call->unfinished++ < FAILURES_NAMED)
         subcommand_note("#%s is still %s", job_label(&v.facts).text, job_state_name(v.state));
+    note_groups_add(&call->notes, job_label(&v.facts), v.notes, false);
     if (call->json)
         print_json(c, call, id, &v);
     if (!job_state_ended(v.state))
@@ -237,6 +248,8 @@ static int wait_all(const struct session *s, struct client *c, struct wait_call 
         status = status == STATUS_OK ? one : status;
     }
     report_unnamed(&call);
+    report_notes(&call.notes);
+    note_groups_done(&call.notes);
     json_decref(call.errors);
     text_done(&call.reported);
     return status;

@@ -7,6 +7,7 @@
 #include "client/render/why_text.h"
 #include "cmd/divvy/jobs/array_summary.h"
 #include "cmd/divvy/jobs/failure_diagnosis.h"
+#include "core/job/output/job_notes.h"
 
 static const char doc[] = "Explains why a job is waiting: the jobs ahead of it, the holders of the "
                           "GPUs, and what would start it sooner. For an ended job, says how long "
@@ -23,6 +24,8 @@ static void draw_past(const struct job_view *job, const struct diagnosis *d, con
         text_addf(&t, "Its log says: %s\n", d->error);
     if (d->error && d->findings.count)
         doctor_draw(&d->findings, NULL, s, &t);
+    for (size_t i = 0; i < json_array_size(job->notes); i++)
+        text_addf(&t, "Note: %s\n", job_notes_at(job->notes, i).text);
     if (!t.len)
         return;
     if (screen_wording(s) == WORDING_STANDARD)
@@ -85,6 +88,8 @@ static int explain(const struct session *s, struct client *c, const struct job_i
     if (s->json) {
         if (known && sweep_is_named(id, &job))
             sweep_annotate(c, &job, SWEEP_OF_ARRAY, v.json);
+        if (job.notes)
+            json_put(v.json, "notes", json_incref(job.notes));
         status = print_json(v.json, &diagnosis);
     } else {
         why_draw(&v, known ? &job : NULL, &s->screen, ret);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "client/render/table.h"
+#include "cmd/divvy/sweep/note_groups.h"
 #include "cmd/divvy/sweep/task_result.h"
 #include "core/job/job_array.h"
 
@@ -176,6 +177,17 @@ static void draw_errors(const struct sweep *s, const struct task_results *l, siz
                   s->id, s->of_batch ? " --sweep --failed" : " --failed");
 }
 
+static void draw_notes(const struct task_results *l, struct text *out)
+{
+    AUTO(note_groups) struct note_groups notes = { .items = NULL };
+    for (const struct task_result *r = l->items; r < l->items + l->count; r++)
+        note_groups_add(&notes, job_label_of(r->id, r->array_id, r->array_index), r->notes, true);
+    for (size_t i = 0; i < notes.count; i++) {
+        auto_free char *line = note_group_line(&notes.items[i]);
+        text_addf(out, "%s%s\n", i ? "" : "\n", line);
+    }
+}
+
 int results_table_draw(struct client *c, const struct sweep *s, const struct screen *screen,
                        struct text *out, struct err *e)
 {
@@ -191,6 +203,7 @@ int results_table_draw(struct client *c, const struct sweep *s, const struct scr
     if (rows < s->count)
         text_addf(out, "For the other %zu tasks: divvy show --csv %" PRIu64 "\n", s->count - rows,
                   s->id);
+    draw_notes(&l, out);
     draw_errors(s, &l, errors, out);
     return 0;
 }

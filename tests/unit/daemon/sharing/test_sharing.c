@@ -206,7 +206,7 @@ static char *read_note(int64_t *last_us)
 {
     auto_close int dir = -1;
     ok(jobdir_open(d.paths.jobs, 1, 1, &dir, &err));
-    return jobdir_read_note(dir, last_us);
+    return jobdir_read_note(dir, last_us, NULL);
 }
 
 static void the_output_gets_one_warning_per_violation(void **state)

@@ -326,18 +326,18 @@ static void a_note_is_read_once_and_stays(void **state)
     auto_close int dir = make_dir();
     int64_t last_us = 0;
     assert_false(jobdir_has_note(dir));
-    assert_null(jobdir_read_note(dir, &last_us));
+    assert_null(jobdir_read_note(dir, &last_us, NULL));
     for (int i = 0; i < 2; i++) { /* repeating the text makes a new note */
         assert_int_equal(jobdir_write_note(dir, "this job has 6.1 GiB", NULL), 0);
-        auto_free char *text = jobdir_read_note(dir, &last_us);
+        auto_free char *text = jobdir_read_note(dir, &last_us, NULL);
         assert_string_equal(text, "this job has 6.1 GiB");
-        assert_null(jobdir_read_note(dir, &last_us));
+        assert_null(jobdir_read_note(dir, &last_us, NULL));
         assert_true(jobdir_has_note(dir));
     }
     jobdir_drop_note(dir);
     assert_false(jobdir_has_note(dir));
     write_raw(dir, "note", "rubbish");
-    assert_null(jobdir_read_note(dir, &last_us));
+    assert_null(jobdir_read_note(dir, &last_us, NULL));
 }
 
 static void a_stop_may_carry_a_note(void **state)
