@@ -1,6 +1,5 @@
 #include "supervise/snapshot/changed_files.h"
 
-#include <fnmatch.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -20,11 +19,6 @@ static bool is_changed(const struct jobdir_spec *s, const char *path)
     return changed_us > s->job.submit_wall_us && changed_us <= clock_now().wall_us;
 }
 
-static bool is_input(const char *word)
-{
-    return project_file_is_source(word) || fnmatch("*.json", word, 0) == 0;
-}
-
 static void add_changed(const struct jobdir_spec *s, const char *path, char ***names)
 {
     for (size_t i = 0; *names && (*names)[i]; i++)
@@ -42,10 +36,10 @@ static char **find_changed(const struct jobdir_spec *s)
         add_changed(s, program, &names);
     for (char *const *arg = s->job.argv + (s->job.script != NULL); *arg; arg++) {
         auto_free char *words = text_dup(*arg);
-        if (is_input(*arg))
+        if (project_file_is_source(*arg))
             add_changed(s, *arg, &names);
         for (char *rest = words, *word; (word = strsep(&rest, SEPARATORS));)
-            if (is_input(word))
+            if (project_file_is_source(word))
                 add_changed(s, word, &names);
     }
     return names;
