@@ -395,6 +395,10 @@ class Divvy:
         except (OSError, ValueError, http.client.HTTPException):
             return None
 
+    def notes(self, job: int) -> str:
+        """The job's notes, one on each line."""
+        return "".join(f"{note['text']}\n" for note in self.show(job).get("notes", []))
+
     def wait_state(self, job, *states, patience=PATIENCE):
         """Waits until the job is in one of the states, and gives what show says."""
         def there():

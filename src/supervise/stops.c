@@ -25,7 +25,7 @@ static bool is_sent_to_client(enum stop_rule rule)
     return rule == STOP_LEFTOVERS || rule == STOP_TASK_FAILED || rule == STOP_HOST_OOM;
 }
 
-static void explain(struct attempt *a, enum stop_rule rule, const char *cause)
+static void tell(struct attempt *a, enum stop_rule rule, const char *cause)
 {
     AUTO(text) struct text t = TEXT_INIT;
     format_stop(&t, rule, cause, false);
@@ -33,12 +33,24 @@ static void explain(struct attempt *a, enum stop_rule rule, const char *cause)
         output_note_add(a->spec, t.buf);
     else if (is_sent_to_client(rule))
         attach_note(&a->attach, t.buf);
+}
+
+static void record(struct attempt *a, enum stop_rule rule, const char *cause)
+{
+    AUTO(text) struct text t = TEXT_INIT;
     if (a->stop_count == JOBDIR_STOPS_MAX)
         return;
+    format_stop(&t, rule, cause, false);
     ARRAY_ROOM(a->stops, a->stop_alloc, a->stop_count + 1);
     struct jobdir_own_stop *s = &a->stops[a->stop_count++];
     text_fit(s->rule, sizeof s->rule, stop_rule_name(rule));
     text_fit(s->text, sizeof s->text, t.buf);
+}
+
+static void explain(struct attempt *a, enum stop_rule rule, const char *cause)
+{
+    tell(a, rule, cause);
+    record(a, rule, cause);
 }
 
 /* A request that only ends a grace period has no news. An attached client asks divvyd instead. */
@@ -137,8 +149,8 @@ void stops_apply(struct attempt *a, enum stop_rule rule, const char *cause)
         else if (!tasks_are_independent(a->spec))
             attempt_terminate(a, JOBDIR_STOP_NONE, SIGTERM);
         break;
-    case STOP_LEFTOVERS:
-        explain(a, rule, cause);
+    case STOP_LEFTOVERS: /* stops_leftovers has told the user */
+        record(a, rule, cause);
         if (job_is_replica(&a->spec->job.facts))
             a->ending.kill_grace_us = MIN_OF(a->ending.kill_grace_us, REPLICA_LEFTOVERS_US);
         attempt_send_signals(a, SIGTERM);
@@ -218,11 +230,20 @@ void stops_task_failed(struct attempt *a, unsigned task)
 
 void stops_leftovers(struct attempt *a)
 {
-    auto_free char *list = leftovers_list(&a->tree);
-    if (list)
-        stops_apply(a, STOP_LEFTOVERS, list);
-    else
+    bool has_gpu = a->spec->job.request.kind != REQUEST_NOTHING;
+    AUTO(leftovers) struct leftovers left = leftovers_find(&a->tree, has_gpu);
+    if (!left.count) {
         attempt_send_signals(a, SIGKILL);
+        return;
+    }
+    for (size_t next = 0; next < left.count;) {
+        auto_free char *note = leftovers_note(&left, &next);
+        attempt_add_note(a, note, JOB_NOTE_ADVICE);
+    }
+    auto_free char *list = leftovers_list(&left);
+    if (leftovers_use_gpu(&left) && !a->on_terminal) /* a terminal has just had the note */
+        tell(a, STOP_LEFTOVERS, list);
+    stops_apply(a, STOP_LEFTOVERS, list);
 }
 
 /* ---- RAM ---- */

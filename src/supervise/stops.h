@@ -26,7 +26,10 @@ void stops_remind_client(struct attempt *a, int64_t left_us);
 void stops_time_limit(struct attempt *a);
 void stops_no_client(struct attempt *a);
 void stops_task_failed(struct attempt *a, unsigned task);
-/* Stops the processes that have outlived the tasks. */
+/*
+ * Stops the processes that have outlived the tasks, and names them in a note. The output gets its
+ * sentence only if one of them uses the GPU.
+ */
 void stops_leftovers(struct attempt *a);
 /* If the OOM killer has taken a process of the task, explains that once and kills the others. */
 void stops_check_oom_kills(struct attempt *a, unsigned task);

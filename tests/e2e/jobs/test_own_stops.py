@@ -50,26 +50,28 @@ def test_a_background_process_is_named_and_can_save(divvy, box):
     job = divvy.submit("-o", "out", "both.sh", cwd=box.folder)
     assert divvy.wait(job)["state"] == "completed"
     assert (box.folder / "first").read_text() == "saved\n"
-    assert_explained(divvy, box.folder / "out", "subshell (PID ")
+    assert (box.folder / "out").read_text() == "trained\n"
+    assert "subshell" in divvy.notes(job) and "subshell (PID " in divvy.said()
 
 
 @pytest.mark.slow
-def test_divvy_run_says_why_it_still_waits(divvy, box):
+def test_divvy_run_waits_for_a_background_process_to_save(divvy, box):
     (box.folder / "both.sh").write_text(BOTH + "exit 3\n")
     done = divvy.run("run", "--", "sh", "both.sh", cwd=box.folder, check=False)
     assert (done.returncode, done.stdout) == (3, "trained\n")
-    assert done.stderr.count("its other processes are being stopped") == 1 and "sh (PID " in done.stderr
+    assert "other processes" not in done.stderr and "other processes: sh" in divvy.notes(1)
     assert (box.folder / "first").exists()
 
 
 @pytest.mark.slow
 def test_a_leftover_that_ignores_sigterm_is_killed_and_a_stop_changes_nothing(attempt):  # noqa: F811
     attempt.write("sh", "-c", "trap '' TERM; cp /bin/sleep \"$0\"; \"./$0\" 1000 & exit 3", "a\ndivvy: b").start()
-    attempt.says("divvy: ")
+    until((attempt.dir / "notes").exists, "the leftover is being stopped")
     order(attempt, reason="preempt", note="preempted")
     end = attempt.finish()
     assert (end["kind"], end["value"]) == ("exited", 3)
-    assert len(attempt.output().splitlines()) == 1  # its name forges no line
+    [note] = attempt.read("notes")["notes"]
+    assert attempt.output() == "" and "\n" not in note["text"]  # its name forges no line
     assert rules(attempt) == ["leftovers"] and not attempt.alive()
 
 

@@ -18,7 +18,7 @@
 #include <stdbool.h>
 
 #define JOB_NOTES_MAX 32
-#define JOB_NOTE_SIZE 512 /* of a text, with its NUL */
+#define JOB_NOTE_SIZE 2048 /* of a text, with its NUL */
 
 enum job_note_kind {
     JOB_NOTE_ADVICE, /* for show, why and wait, and for run on a terminal */
