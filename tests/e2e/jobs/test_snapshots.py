@@ -9,29 +9,11 @@ import sys
 import pytest
 
 import harness
+from git_projects import git, repository, write
 from harness import until
 
 pytestmark = pytest.mark.skipif(not shutil.which("git"), reason="git is not here")
 WAIT = 'while [ ! -e "$1" ]; do sleep 0.05; done\n'
-
-
-def git(folder, *words):
-    return harness.run("git", "-c", "user.name=a", "-c", "user.email=a@example.org",
-                       "-c", "protocol.file.allow=always", *words, cwd=folder).stdout
-
-
-def write(folder, files):
-    for name, text in files.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_text(text)
-
-
-def repository(folder, files):
-    write(folder, files)
-    git(folder, "init", "-q")
-    git(folder, "add", "-A")
-    git(folder, "commit", "-qm", "first")
-    return folder
 
 
 @pytest.fixture

@@ -1,78 +1,21 @@
 """A power cut, as a disk sees it: what was not brought to it is not in the copy that is mounted afterwards."""
 import contextlib
 import json
-import os
-import pathlib
-import shutil
 import subprocess
-import tempfile
 
 import pytest
 
 import host
+import loop_disk
 from supervisor import Attempt
-
-# How it is made, and how a copy of it is mounted beside it.
-KINDS = {"ext4": ("loop", "mkfs.ext4", "-q", "-F"),
-         "ext4 without a journal": ("loop", "mkfs.ext4", "-q", "-F", "-O", "^has_journal"),
-         "xfs": ("loop,nouuid", "mkfs.xfs", "-q", "-f")}
-SBIN = f"{os.environ['PATH']}:/usr/sbin:/sbin"
 
 pytestmark = host.needs("mounts")
 
 
-class Disk:
-    """A file system in a file. What the kernel has not written yet is not in a copy of that."""
-
-    def __init__(self, folder, kind):
-        self.options, *words = KINDS[kind]
-        program = shutil.which(words[0], path=SBIN)
-        if not program:
-            pytest.skip(f"{words[0]} is not here")
-        self.folder = folder
-        self.image = folder / "disk"
-        with open(self.image, "wb") as file:
-            file.truncate(320 << 20)
-        subprocess.run([program, *words[1:], self.image], check=True, stdout=subprocess.DEVNULL)
-        self.image.chmod(0o644)
-        self.top = folder / "mounted"
-        self.mounted = []
-        self.mount(self.image, self.top)
-
-    def mount(self, image, at):
-        at.mkdir()
-        done = subprocess.run(["mount", "-o", self.options, image, at], capture_output=True, text=True,
-                              check=False)
-        if done.returncode:
-            pytest.skip(f"a file cannot be mounted here: {done.stderr.strip()}")
-        self.mounted.append(at)
-
-    def sync(self):
-        subprocess.run(["sync", "-f", self.top], check=True)
-
-    def after_cut(self, copy):
-        """The top of what a machine finds that was cut off when the copy was made."""
-        at = self.folder / f"found-{copy.name}"
-        self.mount(copy, at)
-        return at / "a"
-
-    def end(self):
-        for at in reversed(self.mounted):
-            subprocess.run(["umount", at], check=True)
-
-
-@pytest.fixture(params=KINDS)
+@pytest.fixture(params=loop_disk.KINDS)
 def disk(request):
-    folder = pathlib.Path(tempfile.mkdtemp(prefix="dv-cut-"))
-    folder.chmod(0o755)
-    made = None
-    try:
-        made = Disk(folder, request.param)
+    with loop_disk.mounted(request.param, mebibytes=320) as made:
         yield made
-    finally:
-        if made:
-            made.end()
-        shutil.rmtree(folder)
 
 
 def test_start_and_end_are_on_the_disk_when_they_count(disk):
