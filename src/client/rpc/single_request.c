@@ -24,9 +24,9 @@
 
 struct client {
     char *root;
-    char *path; /* of the socket */
-    int fd;     /* -1: not connected */
-    int64_t used_boot_us;
+    char *path;           /* of the socket */
+    int fd;               /* -1: not connected */
+    int64_t used_boot_us; /* when it connected, or got its last response */
     struct client_backend backend;
     bool fail_fast;
 };
@@ -175,9 +175,11 @@ static int client_dial(struct client *c, struct err *e)
     if (unix_socket_connect(fd, c->path) < 0)
         return is_denial(errno) ? denied_error(c, e) : no_daemon_error(c, e);
     int r = personal_queue_check_peer(fd, c->path, e);
-    if (r == 0)
-        c->fd = take_fd(fd);
-    return r;
+    if (r < 0)
+        return r;
+    c->fd = take_fd(fd);
+    c->used_boot_us = clock_now().boot_us;
+    return 0;
 }
 
 int client_open(const char *root, struct client **ret, struct err *e)
@@ -300,7 +302,7 @@ static int perform_request(struct client *c, const char *method, const char *pat
     if (http_format_request_with(method, path, body, headers, &request) < 0)
         return err_set(e, -ENOMEM, "there is no memory for the request");
     bool reading = text_same(method, "GET");
-    bool reused = c->fd >= 0 && c->used_boot_us;
+    bool reused = c->fd >= 0;
     if (reused && !reading && clock_now().boot_us - c->used_boot_us > STALE_US)
         disconnect(c);
     int r = exchange(c, request, timeout_ms, a, e);
