@@ -13,6 +13,7 @@
 #include "client/command/id_prefix.h"
 #include "client/command/cluster.h"
 #include "host/snapshot/create.h"
+#include "host/snapshot/linked_directories.h"
 
 #define COPY_TRIES 3 /* an editor may be saving a file */
 #define PYTHON_FILE_MAX (1u << 20)
@@ -190,6 +191,17 @@ static void print_location(const struct job_snapshot *s)
                     SNAPSHOT_FILE_MIB_MAX, large, s->project.large > 1 ? " and others" : "");
 }
 
+static void print_deprecation(const struct job_snapshot *s)
+{
+    auto_free char *linked = linked_directories_text(&s->project);
+    if (linked) {
+        text_make_printable(linked);
+        subcommand_note("these directories will be links in the job: %s", linked);
+    }
+    subcommand_note("--snapshot is deprecated: jobs see data and earlier results as links, which "
+                    "cp -r, tar, find and rmtree treat differently; use --freeze instead");
+}
+
 /* Records which queue the script that removes the snapshot must ask about this job. */
 static int record_server(const struct job_snapshot *s, struct err *e)
 {
@@ -213,6 +225,7 @@ static int create(struct job_snapshot *s, const char *cwd, struct err *e)
     if (r < 0)
         return err_wrap(e, r, "--snapshot");
     print_location(s);
+    print_deprecation(s);
     return 0;
 }
 

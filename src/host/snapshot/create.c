@@ -99,7 +99,8 @@ static int write_file(const char *path, const char *data, size_t len, mode_t mod
     if (fd < 0)
         return err_sys(e, "cannot create %.200s", path);
     int r = file_write_all(fd, data, len, e);
-    if (r == 0 && close(take_fd(fd)) < 0) /* NFS reports a full quota here */
+    (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* only a head start for flush */
+    if (r == 0 && close(take_fd(fd)) < 0)                   /* NFS reports a full quota here */
         return err_sys(e, "cannot write %.200s", path);
     return r;
 }
@@ -129,6 +130,28 @@ static int copy_entry(const struct project_files *p, const struct manifest_entry
     return r;
 }
 
+/* A link is flushed with its directory. Some file systems cannot flush a directory. */
+static int flush(const char *dir, const char *name, struct err *e)
+{
+    auto_free char *path = text_fmt("%s/%s", dir, name);
+    auto_close int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    bool done = fd < 0 ? errno == ELOOP : fsync(fd) == 0 || errno == EINVAL;
+    return done ? 0 : err_sys(e, "cannot write %.200s to its disk", path);
+}
+
+/*
+ * syncfs would also wait for other people's checkpoints. All files are written before the first is
+ * flushed, so that they share one commit of the file system's journal.
+ */
+static int flush_copies(const struct project_files *p, const char *dir, struct err *e)
+{
+    auto_free char *tree = text_fmt("%s/tree", dir);
+    int r = flush(dir, "remove", e);
+    for (size_t i = 0; r == 0 && i < p->files.count; i++)
+        r = flush(tree, p->files.entries[i]->path, e);
+    return r < 0 ? r : flush(dir, "tree", e);
+}
+
 static int fill(const struct project_files *p, const char *dir, struct err *e)
 {
     auto_free char *script = text_fmt("%s/remove", dir);
@@ -138,6 +161,8 @@ static int fill(const struct project_files *p, const char *dir, struct err *e)
     int r = write_file(script, remove_script, strlen(remove_script), ACCESSPERMS, e);
     for (size_t i = 0; r == 0 && i < p->files.count; i++)
         r = copy_entry(p, p->files.entries[i], dir, e);
+    if (r == 0)
+        r = flush_copies(p, dir, e);
     return r < 0 ? r : manifest_write(fd, &p->files, e);
 }
 
@@ -173,8 +198,14 @@ static int make_snapshots_directory(const char *path, struct err *e)
     auto_free char *ignore = text_fmt("%s/.gitignore", path);
     if (mkdir(path, ACCESSPERMS) < 0 && errno != EEXIST)
         return err_sys(e, "cannot create %.200s", path);
-    int r = write_file(ignore, ignore_all, strlen(ignore_all), DEFFILEMODE, e);
-    return r == -EEXIST ? 0 : r;
+    struct stat st;
+    if (lstat(ignore, &st) == 0 &&
+        st.st_size > 0) /* a power failure or a full disk leaves it empty */
+        return 0;
+    auto_close int fd = open(ignore, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, DEFFILEMODE);
+    if (fd < 0 || write(fd, ignore_all, strlen(ignore_all)) < 0 || fsync(fd) < 0)
+        return err_sys(e, "cannot write %.200s", ignore);
+    return 0;
 }
 
 int snapshot_create(const struct project_files *p, char **ret_dir, struct err *e)
@@ -184,6 +215,8 @@ int snapshot_create(const struct project_files *p, char **ret_dir, struct err *e
     int r = hash_files(p, &hash, e);
     if (r == 0)
         r = make_snapshots_directory(all, e);
+    if (r == 0)
+        r = flush(p->root, ".", e);
     if (r < 0)
         return r;
     for (int i = 0; i < SAME_ID_MAX; i++, hash = hash_add(hash, "next", strlen("next"))) {
@@ -193,6 +226,8 @@ int snapshot_create(const struct project_files *p, char **ret_dir, struct err *e
         if (exists && !is_usable(p, dir))
             continue;
         r = exists ? 0 : build(p, dir, e);
+        if (r == 0)
+            r = flush(all, ".", e);
         if (r == 0)
             *ret_dir = take_ptr(dir);
         return r;

@@ -11,6 +11,7 @@
  *     local/      an empty directory, if a job of it was submitted without --host
  *     replaced/   the first version of each file of the project that a result has replaced
  *     anchors/, stranded    see moved_links.h
+ *     excludes/             see git_excludes.h
  *     in-use, busy, since   see results.h
  *
  * It is on the project's file system, so that results can be moved by renaming. A job belongs to a

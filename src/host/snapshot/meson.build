@@ -1,5 +1,8 @@
 snapshot = static_library('snapshot',
   'create.c',
+  'damage.c',
+  'git_excludes.c',
+  'linked_directories.c',
   'manifest.c',
   'moved_links.c',
   'project_files.c',

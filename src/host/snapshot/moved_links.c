@@ -62,6 +62,21 @@ bool anchor_has_link(const struct snapshot_use *u, const char *path)
     return has_link(u->fd, anchor, &st);
 }
 
+bool anchor_is_file(const struct snapshot_use *u, const char *path, const char *file)
+{
+    auto_free char *anchor = anchor_name(path);
+    struct stat anchored, st;
+    if (!has_link(u->fd, anchor, &anchored) || !S_ISREG(anchored.st_mode))
+        return false;
+    return lstat(file, &st) == 0 && st.st_dev == anchored.st_dev && st.st_ino == anchored.st_ino;
+}
+
+void anchor_remove(const struct snapshot_use *u, const char *path)
+{
+    auto_free char *anchor = anchor_name(path);
+    (void)unlinkat(u->fd, anchor, 0); /* or else anchors_prune does */
+}
+
 void anchor_mark_in_place(struct map *in_place, const char *path)
 {
     map_put(in_place, key_of(path), in_place); /* only its presence matters */
@@ -80,7 +95,7 @@ void anchors_prune(const struct snapshot_use *u)
         return;
     struct stat st;
     for (const struct dirent *anchor; (anchor = readdir(dir));)
-        if (!has_link(dirfd(dir), anchor->d_name, &st))
+        if (!has_link(dirfd(dir), anchor->d_name, &st) || S_ISREG(st.st_mode))
             (void)unlinkat(dirfd(dir), anchor->d_name, 0); /* or else the next time */
     (void)closedir(dir);                                   /* it was only read */
 }

@@ -23,9 +23,12 @@ void anchor_add(const struct snapshot_use *u, const char *path);
 char *anchor_entry(const struct snapshot_use *u, const char *path);
 /* True if that link still exists, there or elsewhere. */
 bool anchor_has_link(const struct snapshot_use *u, const char *path);
+/* True if the link that was made at `path` is a hard link, and `file` is a name of the same file. */
+bool anchor_is_file(const struct snapshot_use *u, const char *path, const char *file);
+void anchor_remove(const struct snapshot_use *u, const char *path);
 /* Adds a link to a set of those that are in their places, and that need no further check. */
 void anchor_mark_in_place(struct map *in_place, const char *path);
-/* Removes the anchors whose links are gone. */
+/* Removes the anchors whose links are gone, and those of hard links. No job may be running. */
 void anchors_prune(const struct snapshot_use *u);
 
 /* Replaces each moved link by its entry. It searches in and beside the project, within a limit. */

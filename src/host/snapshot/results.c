@@ -8,10 +8,13 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "host/snapshot/damage.h"
+#include "host/snapshot/git_excludes.h"
 #include "host/snapshot/moved_links.h"
 
 #define CONFLICT_MARK ".snapshot-"
 #define DEPTH_MAX 128
+#define SHOWN_FILE_NAMES 3 /* in the snapshot, in the project and among the anchors */
 
 /* One walk over the snapshot. */
 struct pass {
@@ -20,6 +23,8 @@ struct pass {
     bool first;       /* a job starts, and no other is running */
     bool interrupted; /* earlier jobs may have left their changes in the snapshot */
     bool ended;       /* a job has ended */
+    bool damaged;     /* not every changed copy is a result */
+    bool excluded;    /* links were hidden from git */
     int64_t since_ns; /* the jobs could see the project's files that are not newer */
     int depth;
     struct map in_place; /* the links that nobody has moved */
@@ -28,7 +33,14 @@ struct pass {
     struct text message; /* about the first of them */
     char *removed;       /* an entry of the project whose link or copy a job has removed */
     char *copied_link;   /* a result that is a copy of a link */
+    struct text added;   /* the new links to entries of the project, each with a NUL */
+    struct err hidden;   /* why the snapshot lacks an entry of the project */
 };
+
+#define PASS_INIT(u)                                                                               \
+    {                                                                                              \
+        .use = (u), .message = TEXT_INIT, .added = TEXT_INIT                                       \
+    }
 
 /* One name, in the snapshot and in the project. */
 struct pair {
@@ -62,7 +74,7 @@ static int is_shared(const struct dirent *entry)
 
 struct listing {
     struct dirent **entries;
-    int count; /* negative: unreadable */
+    int count; /* or a negative errno */
     struct map by_name;
 };
 
@@ -71,6 +83,8 @@ static struct listing list(const char *dir)
     struct listing l = { .entries = NULL };
     auto_free char *path = text_fmt("%s/", dir);
     l.count = scandir(path, &l.entries, is_shared, NULL);
+    if (l.count < 0)
+        l.count = -errno;
     for (int i = 0; i < l.count; i++)
         map_put_name(&l.by_name, l.entries[i]->d_name, l.entries[i]);
     return l;
@@ -103,17 +117,24 @@ static char *linked_entry(const char *path)
     return text_dup(found + strlen(LINK_MARK));
 }
 
-/* A job may have taken the name just now. After other failures, the next first job adds the link. */
-static void add_link(const struct pass *s, const char *target, const char *path)
+/* It is no failure if somebody has just taken the name, or removed the directory. */
+static void record_hidden(struct pass *s, int error, const char *action, const char *entry)
 {
-    if (symlink(target, path) == 0)
-        anchor_add(s->use, path);
+    bool overtaken = error == EEXIST || error == ENOENT || error == ENOTDIR;
+    if (!overtaken && !s->hidden.code)
+        (void)err_set(&s->hidden, -error, "cannot %s %.60s: %s", action, file_base_name(entry),
+                      strerror(error));
 }
 
-static void link_to_project(const struct pass *s, const char *entry, const char *path)
+static void link_to_project(struct pass *s, const char *entry, const char *path)
 {
     auto_free char *target = text_fmt(LINK_MARK "%s", entry);
-    add_link(s, target, path);
+    if (symlink(target, path) < 0) {
+        record_hidden(s, errno, "link", entry);
+        return;
+    }
+    anchor_add(s->use, path);
+    text_addn(&s->added, path, strlen(path) + 1);
 }
 
 static bool is_linked(const struct pair *p)
@@ -141,6 +162,31 @@ static bool is_directory(const char *path)
     return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
 }
 
+static bool hide_from_git(struct pass *s, const struct pair *p)
+{
+    s->excluded = true;
+    return git_excludes_add(s->use, p->outer);
+}
+
+/* Does nothing if the name is taken. After a failure, the next pass tries again. */
+static void link_to_result(struct pass *s, const struct pair *p)
+{
+    if (is_missing(p->outer) && hide_from_git(s, p) && symlink(p->inner, p->outer) == 0)
+        anchor_add(s->use, p->outer);
+}
+
+/* True if the project's file is the hard link that show_new_version has made. */
+static bool is_shown(const struct pass *s, const struct pair *p)
+{
+    return anchor_is_file(s->use, p->outer, p->outer);
+}
+
+/* True if that hard link was made to the version that the snapshot still has. */
+static bool was_shown(const struct pass *s, const struct pair *p)
+{
+    return anchor_is_file(s->use, p->outer, p->inner);
+}
+
 /* Without `replace`, it has just been seen that the target is missing. NFS has no atomic form. */
 static int move(const char *from, const char *to, bool replace)
 {
@@ -161,7 +207,7 @@ static bool deliver(struct pass *s, const struct pair *p, const char *target, bo
     }
     int error = errno;
     s->incomplete = true;
-    add_link(s, p->inner, p->outer); /* if the name is free */
+    link_to_result(s, p);
     if (!s->misplaced++)
         text_addf(&s->message, "%s cannot be moved to the project (%s), and stays in the snapshot",
                   p->inner, strerror(error));
@@ -190,6 +236,8 @@ static bool may_replace(const struct pass *s, const struct pair *p, const struct
     struct stat outer;
     if (lstat(p->outer, &outer) < 0 || S_ISDIR(outer.st_mode) || S_ISDIR(inner->st_mode))
         return false;
+    if (is_shown(s, p))
+        return true;
     auto_free char *seen = anchor_entry(s->use, p->inner);
     if (seen && !text_same(seen, p->outer)) /* the job had its own version, from a conflict */
         return false;
@@ -212,7 +260,7 @@ static void keep_replaced(const struct pass *s, const struct pair *p)
 }
 
 /* A job in another snapshot may be writing through the project's link, so the name must not vanish. */
-static bool exchange_with_link(const struct pass *s, const struct pair *p)
+static bool exchange_with_link(struct pass *s, const struct pair *p)
 {
     if (renameat2(AT_FDCWD, p->inner, AT_FDCWD, p->outer, RENAME_EXCHANGE) < 0)
         return false;
@@ -231,7 +279,11 @@ static void move_result(struct pass *s, const struct pair *p, const struct stat 
             return;
         (void)unlink(p->outer); /* a directory cannot replace a link */
     }
-    if (is_missing(p->outer)) {
+    if (is_shown(s, p) && was_shown(s, p)) {
+        anchor_remove(s->use, p->outer); /* first, or a crash would look like a job's removal */
+        s->incomplete |= unlink(p->inner) < 0;
+        link_to_project(s, p->outer, p->inner);
+    } else if (is_missing(p->outer)) {
         (void)deliver(s, p, p->outer, false);
     } else if (may_replace(s, p, inner)) {
         keep_replaced(s, p);
@@ -241,21 +293,54 @@ static void move_result(struct pass *s, const struct pair *p, const struct stat 
     }
 }
 
-/* The jobs that depend on the one that has ended must not read the version that it has replaced. */
-static void show_result(const struct pass *s, const struct pair *p, const struct stat *inner)
+/*
+ * The jobs that depend on the one that has ended must not read the version that it has replaced.
+ * After a failure, the last job moves the file.
+ */
+static void show_new_version(struct pass *s, const struct pair *p, const struct stat *inner)
 {
-    if (links_to(p->outer, p->inner) || anchor_has_link(s->use, p->outer))
-        return;
-    if (s->ended && may_replace(s, p, inner)) {
-        auto_free char *link = text_fmt("%s/link", s->use->dir);
-        (void)unlink(link); /* left by a failure */
-        keep_replaced(s, p);
-        /* After a failure, the last job moves the file. */
-        if (symlink(p->inner, link) == 0 && rename(link, p->outer) == 0)
-            anchor_add(s->use, p->outer);
+    auto_free char *name = text_fmt("%s/link", s->use->dir);
+    (void)unlink(name); /* left by a crash */
+    keep_replaced(s, p);
+    bool linked = S_ISREG(inner->st_mode) && link(p->inner, name) == 0;
+    if (!linked)
+        linked = hide_from_git(s, p) && symlink(p->inner, name) == 0;
+    if (linked && rename(name, p->outer) == 0)
+        anchor_add(s->use, p->outer);
+    (void)unlink(name); /* gone after a success */
+}
+
+static void show_result(struct pass *s, const struct pair *p, const struct stat *inner)
+{
+    if (links_to(p->outer, p->inner)) {
+        if (s->interrupted)
+            (void)hide_from_git(s, p); /* the link exists either way */
+    } else if (is_shown(s, p)) {
+        if (!was_shown(s, p) && may_replace(s, p, inner))
+            show_new_version(s, p, inner);
+    } else if (anchor_has_link(s->use, p->outer)) {
+        return; /* the next pass follows a moved link */
+    } else if (s->ended && may_replace(s, p, inner)) {
+        show_new_version(s, p, inner);
     } else if (!manifest_find(&s->use->copies, p->name)) {
-        add_link(s, p->inner, p->outer); /* if the name is free */
+        link_to_result(s, p);
     }
+}
+
+/*
+ * After `mv best.pt good.pt` in the project, the next job must not write to good.pt. Returns true if
+ * the file has therefore left the snapshot.
+ */
+static bool follow_hard_link(struct pass *s, const struct pair *p, const struct stat *inner)
+{
+    if (!was_shown(s, p) || is_shown(s, p))
+        return false;
+    anchor_remove(s->use, p->outer);
+    if (inner->st_nlink < SHOWN_FILE_NAMES || unlink(p->inner) < 0)
+        return false;
+    if (!is_missing(p->outer))
+        link_to_project(s, p->outer, p->inner);
+    return true;
 }
 
 static void visit_directory(struct pass *s, const struct pair *dir, bool copied);
@@ -282,6 +367,10 @@ static void visit_entry(struct pass *s, const struct pair *p)
             visit_directory(s, p, true);
         return;
     }
+    if (copy && s->damaged && damage_affects(s->use, copy, &st))
+        return;
+    if (follow_hard_link(s, p, &st))
+        return;
     if (S_ISDIR(st.st_mode) && is_directory(p->outer) && !links_to(p->outer, p->inner)) {
         visit_directory(s, p, false);
         if (s->moves && rmdir(p->inner) == 0)
@@ -298,8 +387,9 @@ static void link_entry(struct pass *s, const struct pair *p, bool copied)
 {
     /* A submodule's .git is a file with a relative path, which git would fail to follow. */
     bool git_file = text_same(file_base_name(p->outer), ".git") && !is_directory(p->outer);
-    if (links_to(p->outer, p->inner)) {
+    if (links_to(p->outer, p->inner) || is_shown(s, p)) {
         (void)unlink(p->outer); /* the job has removed that result */
+        anchor_remove(s->use, p->outer);
         return;
     }
     if (git_file || anchor_has_link(s->use, p->inner)) /* the next pass follows a moved link */
@@ -333,6 +423,10 @@ static void visit_directory(struct pass *s, const struct pair *dir, bool copied)
         return;
     AUTO(listing) struct listing inner = list(dir->inner);
     AUTO(listing) struct listing outer = list(dir->outer);
+    if (copied && inner.count < 0)
+        record_hidden(s, -inner.count, "list", dir->inner);
+    if (copied && outer.count < 0 && outer.count != -EACCES) /* as /home often is */
+        record_hidden(s, -outer.count, "list", dir->outer);
     s->depth++;
     for (int i = 0; i < inner.count; i++) {
         const struct dirent *entry = inner.entries[i];
@@ -413,6 +507,7 @@ static void follow_renames(struct pass *s, const struct pair *dir, bool copied)
 static void pass_done(struct pass *s)
 {
     text_done(&s->message);
+    text_done(&s->added);
     map_done(&s->in_place);
     free(s->removed);
     free(s->copied_link);
@@ -432,8 +527,14 @@ static void walk(struct pass *s)
         moved_links_follow(s->use, &s->in_place);
     }
     visit_directory(s, &top, true);
+    if (s->excluded)
+        git_excludes_flush(s->use);
     if (s->moves)
         anchors_prune(s->use);
+    if (s->moves && !s->incomplete) {
+        git_excludes_clear(s->use);
+        (void)unlinkat(s->use->fd, "since", 0); /* an older time only keeps more files */
+    }
 }
 
 /* On a file system without locks, no job counts as the last one, so results are only linked. */
@@ -443,6 +544,54 @@ static int open_locked(const struct snapshot_use *u, const char *name, int opera
     if (fd >= 0)
         (void)flock(fd, operation);
     return fd;
+}
+
+static int damage_error(const struct manifest_entry *copy, struct err *e)
+{
+    return err_set(e, -EBADMSG, "its copy of %.60s is not as submitted",
+                   file_base_name(copy->path));
+}
+
+/* No job will end in a damaged snapshot, so the results that a crash has left are moved now. */
+static void rescue_results(const struct snapshot_use *u)
+{
+    AUTO(pass) struct pass s = PASS_INIT(u);
+    s.moves = s.ended = s.damaged = true;
+    if (faccessat(u->fd, "since", F_OK, 0) == 0 && flock(u->in_use, LOCK_EX | LOCK_NB) == 0)
+        walk(&s);
+}
+
+/* The links may have taken the last space on the disk. */
+static void undo_first_pass(const struct pass *s)
+{
+    for (size_t at = 0; at < s->added.len; at += strlen(s->added.buf + at) + 1) {
+        (void)unlink(s->added.buf + at); /* a link that stays does no harm */
+        anchor_remove(s->use, s->added.buf + at);
+    }
+    if (!s->interrupted)
+        (void)unlinkat(s->use->fd, "since", 0); /* an older time only keeps more files */
+}
+
+static int connect_to_project(const struct snapshot_use *u, struct err *e)
+{
+    AUTO(pass) struct pass s = PASS_INIT(u);
+    s.first = flock(u->in_use, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
+    (void)flock(u->in_use, LOCK_SH); /* as in open_locked; a failed change drops the lock */
+    const struct manifest_entry *damaged = s.first ? damage_find(u) : NULL;
+    if (damaged) {
+        rescue_results(u);
+        return damage_error(damaged, e);
+    }
+    auto_close int since = openat(u->fd, "since", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (since < 0 && errno != EEXIST)
+        return err_sys(e, "cannot write to it");
+    s.interrupted = s.first && since < 0;
+    walk(&s);
+    if (!s.hidden.code)
+        return 0;
+    if (s.first)
+        undo_first_pass(&s);
+    return err_set(e, s.hidden.code, "%s", s.hidden.text);
 }
 
 int snapshot_enter(const char *dir, struct snapshot_use *ret, struct err *e)
@@ -460,35 +609,38 @@ int snapshot_enter(const char *dir, struct snapshot_use *ret, struct err *e)
     int r = manifest_read(ret->fd, &ret->copies, e);
     if (r < 0)
         return r;
+    const struct manifest_entry *missing = damage_find_missing(ret);
+    if (missing)
+        return damage_error(missing, e);
     auto_close int busy = open_locked(ret, "busy", LOCK_EX);
-    ret->in_use = open_locked(ret, "in-use", LOCK_SH);
+    if (busy >= 0)
+        ret->in_use = open_locked(ret, "in-use", LOCK_SH);
     if (ret->in_use < 0)
         return err_sys(e, "cannot lock it");
-    AUTO(pass) struct pass s = { .use = ret };
-    s.first = flock(ret->in_use, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
-    (void)flock(ret->in_use, LOCK_SH); /* as in open_locked; a failed change drops the lock */
-    auto_close int since = openat(ret->fd, "since", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    s.interrupted = s.first && since < 0;
-    walk(&s);
-    return 0;
+    r = connect_to_project(ret, e);
+    if (r < 0)
+        (void)close(
+            take_fd(ret->in_use)); /* before `busy`, or the next job would skip the checks */
+    return r;
 }
 
-void snapshot_refresh(const struct snapshot_use *u)
+void snapshot_refresh(struct snapshot_use *u)
 {
     auto_close int busy = open_locked(u, "busy", LOCK_EX);
-    AUTO(pass) struct pass s = { .use = u };
+    AUTO(pass) struct pass s = PASS_INIT(u);
     walk(&s);
+    if (s.hidden.code)
+        u->hidden = s.hidden;
 }
 
 void snapshot_leave(struct snapshot_use *u, struct text *message)
 {
     auto_close int busy = open_locked(u, "busy", LOCK_EX);
     auto_close int in_use = take_fd(u->in_use); /* closed before `busy` */
-    AUTO(pass) struct pass s = { .use = u, .ended = true, .message = TEXT_INIT };
+    AUTO(pass) struct pass s = PASS_INIT(u);
+    s.ended = true;
     s.moves = flock(in_use, LOCK_EX | LOCK_NB) == 0;
     walk(&s);
-    if (s.moves && !s.incomplete)
-        (void)unlinkat(u->fd, "since", 0); /* an older time only keeps more files */
     text_add(message, s.message.buf);
     if (s.misplaced > 1)
         text_addf(message, "; %zu more results were renamed or stay in the snapshot",
@@ -501,6 +653,9 @@ void snapshot_leave(struct snapshot_use *u, struct text *message)
         text_addf(message,
                   "%s%s is only a link, because a job copied one; cp -L copies the contents",
                   message->len ? "; " : "", s.copied_link);
+    if (u->hidden.code)
+        text_addf(message, "%sthe job may have missed new files of the project (%s)",
+                  message->len ? "; " : "", u->hidden.text);
     auto_free char *stranded = moved_links_take_stranded(u);
     if (stranded)
         text_addf(message,

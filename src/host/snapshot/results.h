@@ -4,8 +4,9 @@
  * Each entry of the project that was not copied appears in the snapshot as a link, so jobs read and
  * write data/ and an existing runs/ in place. What a job creates beside the copies is at first only
  * in the snapshot. The project gets a link to it, because moving it would disturb a running program.
- * The last job to end moves it to the project, and leaves a link in the snapshot. A new version of a
- * file gets such a link when any job ends.
+ * The last job to end moves it to the project, and leaves a link in the snapshot. Git must not record
+ * these links (git_excludes.h). A new version of a file, which git may be tracking, therefore gets a
+ * hard link instead, when any job ends.
  *
  * If a link is moved, its entry follows (moved_links.h). If a job removes one, the entry stays in the
  * project, and out of the snapshot until no job is running.
@@ -33,6 +34,7 @@ struct snapshot_use {
     char *parent; /* the directory that its tree/ stands for; "" for / */
     struct manifest copies;
     int fd, in_use;
+    struct err hidden; /* why a new entry of the project could not be linked while the job ran */
 };
 
 #define SNAPSHOT_USE_INIT                                                                          \
@@ -40,10 +42,13 @@ struct snapshot_use {
         .fd = -1, .in_use = -1                                                                     \
     }
 
-/* `dir` is a result of snapshot_of_path. Release `ret` also after a failure. */
+/*
+ * `dir` is a result of snapshot_of_path. Fails if the job would miss an entry of the project, and
+ * with -EBADMSG if the snapshot is damaged (damage.h). Release `ret` also after a failure.
+ */
 int snapshot_enter(const char *dir, struct snapshot_use *ret, struct err *e);
 /* Updates the links in both directions. */
-void snapshot_refresh(const struct snapshot_use *u);
+void snapshot_refresh(struct snapshot_use *u);
 /* Appends a sentence to `message` if the project is not as the jobs would have left it. */
 void snapshot_leave(struct snapshot_use *u, struct text *message);
 void snapshot_use_done(struct snapshot_use *u);

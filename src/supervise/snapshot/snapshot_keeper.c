@@ -17,6 +17,7 @@
 #define FIRST_REFRESH_MS 1000 /* a program creates its output directory early */
 #define SLOWEST_REFRESH_MS 30000
 #define ANSWER_MAX (3 * PATH_MAX)
+#define DAMAGED "the job's snapshot is damaged" /* begins an answer; waiting would not help */
 
 static int keeper = -1; /* its socket; a supervisor has one job */
 
@@ -35,6 +36,8 @@ static _Noreturn void keep(const struct jobdir_spec *s, const char *dir, int fd)
     (void)umask(job_umask(s->job.env));
     if (r == 0)
         r = snapshot_enter(dir, &use, &e);
+    if (r == -EBADMSG)
+        (void)err_wrap(&e, r, DAMAGED);
     answer(r < 0 ? e.text : "");
     if (r < 0)
         _exit(1);
@@ -90,8 +93,12 @@ int snapshot_keeper_start(const struct jobdir_spec *s, bool *later, struct err *
     if (text_same(problem, ""))
         return 0;
     (void)close(take_fd(keeper)); /* likewise */
+    if (problem && text_starts(problem, DAMAGED))
+        return err_set(e, -EBADMSG,
+                       "%.140s; to run the current files, submit it with --again and --snapshot",
+                       problem);
     *later = s->may_wait;
-    return err_set(e, -EAGAIN, "cannot use the snapshot %.140s: %.80s", dir,
+    return err_set(e, -EAGAIN, "cannot use the snapshot %.120s: %.100s", dir,
                    problem ? problem : "its file system does not answer");
 }
 

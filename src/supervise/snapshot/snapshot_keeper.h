@@ -13,7 +13,7 @@
 
 /*
  * Does nothing unless the job's directory is in a snapshot. Call it before any task exists. Fails if
- * the snapshot cannot be read within a minute; *later then says whether the job waits for it.
+ * the snapshot is damaged, or is not ready within a minute; *later says whether the job waits for it.
  */
 int snapshot_keeper_start(const struct jobdir_spec *s, bool *later, struct err *e);
 

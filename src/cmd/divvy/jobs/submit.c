@@ -47,10 +47,8 @@ static const struct argp_option own_options[] = {
       "jobs that this cancelled",
       4 },
     { "sweep", JOB_IDS_KEY_SWEEP, NULL, 0, "with --again: " JOB_IDS_SWEEP_HELP, 4 },
-    { "snapshot", KEY_SNAPSHOT, NULL, OPTION_EVERYDAY,
-      "run the git project as it is now; later edits do not affect the job, and data and "
-      "results stay in the project",
-      4 },
+    { "snapshot", KEY_SNAPSHOT, NULL, 0,
+      "deprecated: run in a copy of the git project, which has links to its data and results", 4 },
     { "wait", KEY_WAIT, NULL, OPTION_EVERYDAY, "wait for the job, and exit with its status", 4 },
     { "w", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 4 }, /* a released abbreviation */
     { "when", KEY_WHEN, NULL, 0,
@@ -65,7 +63,7 @@ static const struct argp_option own_options[] = {
 static const char doc[] =
     "Submits a command or a script as a batch job and prints its job ID.\vA script may set options "
     "in #DIVVY lines; the command line overrides them. "
-    "Without --snapshot, files such as train.py are read when the job runs.\n\n"
+    "Files such as train.py are read when the job runs.\n\n"
     "  divvy submit --gpus 1 --time 2h -- python3 train.py\n"
     "  divvy submit --gpu-mem 8G train.sh data/";
 
