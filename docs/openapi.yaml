@@ -2529,6 +2529,8 @@ components:
         suggested_request: {type: string, description: "For a completed job with `gpu_mem_auto`, the options for next time, such as `--gpu-mem 7G`. Absent if the peak is unknown; lists may omit it"}
         dedicated: {type: boolean, description: The job never gets a GPU share. Absent if it may}
         retries: {type: integer, description: How often the job is requeued after it fails. Absent if never}
+        output_start_bytes: {type: integer, description: "The offset at which the latest attempt began to write to the output file of its first task. Only for the owner and operators. Absent if 0"}
+        error_start_bytes: {type: integer, description: "The same for the file `error`"}
         batch_id: {type: integer, description: The ID of the first job of its batch. Absent if it was submitted alone}
         params: {type: object, additionalProperties: {type: string}, description: "The task's parameter values, or the whole lists for folded tasks. Only for the owner and operators"}
         arguments: {type: string, description: "The start of the command's arguments, for display. Only for the owner and operators, and for the first 256 jobs of batches in a list"}

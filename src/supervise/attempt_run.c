@@ -140,6 +140,8 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
     if (r == 0 && s->claim_error)
         a->started.error_number = output_claim(s, &s->job.error, &a->session);
     if (r == 0)
+        a->started.output_start = output_find_start(s);
+    if (r == 0)
         r = container_dir_create(s, a->dir, e);
     if (r == 0)
         r = spawn_tasks(a, e);
@@ -180,8 +182,8 @@ static void fill_exit(struct attempt *a, struct jobdir_exit *x)
     x->stops = take_ptr(a->stops);
     x->stop_count = a->stop_count;
     x->later = a->later;
-    x->gpu_oom =
-        a->spec->job.request.kind != REQUEST_NOTHING && output_shows_gpu_oom(a->spec, &x->job);
+    x->gpu_oom = a->spec->job.request.kind != REQUEST_NOTHING &&
+                 output_shows_gpu_oom(a->spec, a->started.output_start, &x->job);
     x->job.ended_boot_us = now.boot_us;
     x->job.ended_wall_us = now.wall_us;
 }

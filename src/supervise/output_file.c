@@ -13,6 +13,7 @@
 
 #define CLAIM_WAIT_MS 30000
 #define NOTE_WAIT_MS 2000
+#define SIZE_WAIT_MS 2000
 
 /* As fork. The parent gets the read end of a pipe, and the child the write end. */
 static pid_t fork_with_pipe(int *ret_fd)
@@ -36,6 +37,12 @@ static int await_child(pid_t pid, int ended, int wait_ms)
     return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
+static void kill_late_child(pid_t pid)
+{
+    if (pid > 0 && waitpid(pid, NULL, WNOHANG) == 0)
+        (void)kill(pid, SIGKILL); /* or each try would leave one on a hung file system */
+}
+
 uint32_t output_claim(const struct jobdir_spec *s, const char **name, const struct session *session)
 {
     auto_close int fd = -1;
@@ -43,8 +50,8 @@ uint32_t output_claim(const struct jobdir_spec *s, const char **name, const stru
     if (pid == 0)
         child_claim_output(s, *name, session, fd);
     int status = await_child(pid, fd, CLAIM_WAIT_MS);
-    if (status < 0 && pid > 0 && waitpid(pid, NULL, WNOHANG) == 0)
-        (void)kill(pid, SIGKILL); /* or each try would leave one on a hung file system */
+    if (status < 0)
+        kill_late_child(pid);
     bool failed = status < 0 || status == CHILD_CLAIM_FAILED;
     uint32_t number = (uint32_t)(failed ? clock_now().wall_us / CLOCK_SECOND : status);
     auto_free char *plain = (char *)*name;
@@ -52,14 +59,30 @@ uint32_t output_claim(const struct jobdir_spec *s, const char **name, const stru
     return number;
 }
 
-bool output_shows_gpu_oom(const struct jobdir_spec *s, const struct job_exit *x)
+struct output_start output_find_start(const struct jobdir_spec *s)
+{
+    struct output_start none = { .output_bytes = 0 }, start = none;
+    auto_close int fd = -1;
+    if (s->attempt == 1 && !s->job.append)
+        return none;
+    pid_t pid = fork_with_pipe(&fd);
+    if (pid == 0)
+        child_report_output_sizes(s, fd);
+    int status = await_child(pid, fd, SIZE_WAIT_MS);
+    if (status < 0)
+        kill_late_child(pid);
+    return status == 0 && read(fd, &start, sizeof start) == sizeof start ? start : none;
+}
+
+bool output_shows_gpu_oom(const struct jobdir_spec *s, struct output_start start,
+                          const struct job_exit *x)
 {
     auto_close int fd = -1;
     if ((x->kind != EXIT_CODE && x->kind != EXIT_SIGNAL) || !x->value)
         return false;
     pid_t pid = fork_with_pipe(&fd);
     if (pid == 0)
-        child_find_gpu_oom(s, fd);
+        child_find_gpu_oom(s, start, fd);
     return await_child(pid, fd, CLAIM_WAIT_MS) == 0;
 }
 

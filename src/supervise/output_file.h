@@ -17,10 +17,14 @@
 uint32_t output_claim(const struct jobdir_spec *s, const char **name,
                       const struct session *session);
 
+/* Returns the sizes of the files to which the attempt will append; 0 if unknown after 2 s. */
+struct output_start output_find_start(const struct jobdir_spec *s);
+
 /* Appends "divvy: TEXT" to task 0's stderr file, if it has one. Waits at most 2 s. */
 void output_note_add(const struct jobdir_spec *s, const char *text);
 
 /* True if the job failed, and the end of its output shows that GPU memory ran out. Waits 30 s at most. */
-bool output_shows_gpu_oom(const struct jobdir_spec *s, const struct job_exit *x);
+bool output_shows_gpu_oom(const struct jobdir_spec *s, struct output_start start,
+                          const struct job_exit *x);
 
 #endif

@@ -636,7 +636,22 @@ void child_claim_output(const struct jobdir_spec *s, const char *name,
     _exit(CHILD_CLAIM_FAILED);
 }
 
-static bool ends_with_gpu_oom(const struct jobdir_spec *s, const char *output)
+static uint64_t output_size(const struct jobdir_spec *s, const char *output)
+{
+    struct stat st;
+    auto_free char *path = job_output_path(output, s->job_id, 0);
+    return path && lstat(path, &st) == 0 && S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0;
+}
+
+void child_report_output_sizes(const struct jobdir_spec *s, int last)
+{
+    if (enter_as_user(s, last, NULL) < 0)
+        _exit(1);
+    struct output_start start = { output_size(s, s->job.output), output_size(s, s->job.error) };
+    _exit(write(CHILD_KEPT_FD, &start, sizeof start) == sizeof start ? 0 : 1);
+}
+
+static bool ends_with_gpu_oom(const struct jobdir_spec *s, const char *output, uint64_t start_bytes)
 {
     char tail[OOM_MESSAGE_TAIL_BYTES];
     struct stat st;
@@ -645,16 +660,18 @@ static bool ends_with_gpu_oom(const struct jobdir_spec *s, const char *output)
         path ? open(path, O_RDONLY | O_NOFOLLOW | O_NOCTTY | O_NONBLOCK | O_CLOEXEC) : -1;
     if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
         return false;
-    off_t from = st.st_size > OOM_MESSAGE_TAIL_BYTES ? st.st_size - OOM_MESSAGE_TAIL_BYTES : 0;
+    off_t from = job_output_tail_offset(st.st_size, start_bytes, sizeof tail);
     ssize_t len = pread(fd, tail, sizeof tail, from);
     return len > 0 && oom_message_found(tail, (size_t)len);
 }
 
-void child_find_gpu_oom(const struct jobdir_spec *s, int last)
+void child_find_gpu_oom(const struct jobdir_spec *s, struct output_start start, int last)
 {
     if (enter_as_user(s, last, NULL) < 0)
         _exit(1);
-    _exit(ends_with_gpu_oom(s, s->job.error) || ends_with_gpu_oom(s, s->job.output) ? 0 : 1);
+    bool found = ends_with_gpu_oom(s, s->job.error, start.error_bytes) ||
+                 ends_with_gpu_oom(s, s->job.output, start.output_bytes);
+    _exit(found ? 0 : 1);
 }
 
 void child_write_note(const struct jobdir_spec *s, int last, const char *text)

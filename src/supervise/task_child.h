@@ -58,6 +58,9 @@ _Noreturn void child_claim_output(const struct jobdir_spec *s, const char *name,
 _Noreturn void child_write_note(const struct jobdir_spec *s, int last, const char *text);
 
 /* Likewise: reads the output as the job's user, and exits with 0 if GPU memory ran out. */
-_Noreturn void child_find_gpu_oom(const struct jobdir_spec *s, int last);
+_Noreturn void child_find_gpu_oom(const struct jobdir_spec *s, struct output_start start, int last);
+
+/* Likewise: writes a struct output_start with the files' present sizes to `last`. */
+_Noreturn void child_report_output_sizes(const struct jobdir_spec *s, int last);
 
 #endif

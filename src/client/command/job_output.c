@@ -56,3 +56,11 @@ int job_output_open(const struct job_view *v, uint32_t task, bool errors, char *
                    job_label(&v->facts).text, job_state_ended(v->state) ? "wrote" : "writes",
                    strerror(number), end.len ? "; " : "", end.buf);
 }
+
+uint64_t job_output_start_bytes(const struct job_view *v, uint32_t task, bool errors)
+{
+    bool separate = errors && v->error && !text_same(v->error, v->output);
+    if (task && job_output_by_task(separate ? v->error : v->output))
+        return 0;
+    return separate ? v->output_start.error_bytes : v->output_start.output_bytes;
+}

@@ -15,4 +15,7 @@
 int job_output_open(const struct job_view *v, uint32_t task, bool errors, char **ret_path,
                     struct err *e);
 
+/* The offset in that file at which the latest attempt began to write; 0 if it is not known. */
+uint64_t job_output_start_bytes(const struct job_view *v, uint32_t task, bool errors);
+
 #endif

@@ -377,3 +377,9 @@ int job_spec_check(const struct job_spec *s, struct err *e)
         r = job_params_check(s, e);
     return r < 0 ? r : request_check(&s->request, e);
 }
+
+int64_t job_output_tail_offset(int64_t size_bytes, uint64_t start_bytes, int64_t most_bytes)
+{
+    int64_t start = start_bytes <= (uint64_t)size_bytes ? (int64_t)start_bytes : 0;
+    return size_bytes - start > most_bytes ? size_bytes - most_bytes : start;
+}

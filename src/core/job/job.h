@@ -147,7 +147,18 @@ enum job_bind { BIND_DEFAULT = 0, BIND_UUID, BIND_INDEX, BIND_NONE };
 struct gpu_estimate {
     uint32_t peak_mib;     /* 0: not known */
     uint32_t load_percent; /* at least 1; 0: not known */
+    uint32_t least_mib;    /* the lowest peak of a measured task; 0: none has completed */
+    bool earlier_measured, later_measured; /* a task before this one was measured; one after it */
+    bool uneven;                           /* the tasks differ in size */
 };
+
+/* Where an attempt's own text begins in the output and error files of its first task. */
+struct output_start {
+    uint64_t output_bytes, error_bytes;
+};
+
+/* The offset of an attempt's last `most_bytes` in a file. A file that has shrunk is all its own. */
+int64_t job_output_tail_offset(int64_t size_bytes, uint64_t start_bytes, int64_t most_bytes);
 
 /*
  * The attributes that a job has throughout its life. Embedded in database rows, the daemon's jobs
@@ -189,6 +200,7 @@ struct job_attrs {
     int64_t spent_us;    /* the part that had passed when it was set; see job_is_longer */
     /* Since when the host has kept it from starting (start_retry.h); 0: it has not. */
     int64_t start_failed_wall_us;
+    struct output_start output_start; /* of its latest attempt */
     struct gpu_estimate gpu_estimate;
     enum job_state state;
     enum job_hold hold;

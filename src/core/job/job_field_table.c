@@ -110,6 +110,8 @@ static const struct job_field table[] = {
     { "has_params", AT(has_params), 0, STORED },
     { "output_number", AT(output_number), UINT32_MAX, STORED },
     { "error_number", AT(error_number), UINT32_MAX, STORED },
+    { "output_start_bytes", AT(output_start.output_bytes), INT64_MAX, OWNER | STORED | SPARSE },
+    { "error_start_bytes", AT(output_start.error_bytes), INT64_MAX, OWNER | STORED | SPARSE },
     { "limit_us", AT(limit_us), TEXT_DURATION_MAX_US, IN_SPEC | ALWAYS | PUBLIC | CHANGEABLE,
       NOT_FOR_REPLICAS("a time limit") },
     { "mem_bytes", AT(mem_bytes), INT64_MAX, IN_SPEC | PUBLIC | CHANGEABLE },

@@ -388,7 +388,7 @@ static void take_started(struct job *j, int dir)
     take_limits(a, &s);
     gpu_memory_limits_learn(d, a);
     take_pids(a, &s);
-    output_names_keep_numbers(j, s.output_number, s.error_number);
+    output_names_on_start(j, &s);
     struct now at = { .boot_us = a->started_boot_us, .wall_us = s.wall_us };
     if (j->state == JOB_STARTING && commit_begin_lazy_write(d) &&
         store_attempt_started(d->store, j->id, a->number, at, &e) < 0)

@@ -204,8 +204,8 @@ int64_t idle_stop_time_us(const struct job *j);
 
 /* Adapts the file names in `s` to this job of its array, and sets s->claim_output. */
 int output_names_fill(const struct job *j, struct jobdir_spec *s, struct err *e);
-/* Stores the numbers that the supervisor chose (core/job/default_output.h); 0: none. */
-void output_names_keep_numbers(struct job *j, uint32_t output, uint32_t error);
+/* Stores the numbers that the supervisor chose (default_output.h), and where its output begins. */
+void output_names_on_start(struct job *j, const struct jobdir_started *s);
 
 /* ---- output_notice.c ---- */
 

@@ -33,13 +33,25 @@ int output_names_fill(const struct job *j, struct jobdir_spec *s, struct err *e)
     return 0;
 }
 
-void output_names_keep_numbers(struct job *j, uint32_t output, uint32_t error)
+static bool has_new_numbers(const struct job *j, const struct jobdir_started *s)
+{
+    if (!s->output_number && !s->error_number)
+        return false;
+    return s->output_number != j->output_number || s->error_number != j->error_number;
+}
+
+void output_names_on_start(struct job *j, const struct jobdir_started *s)
 {
     struct err e = ERR_INIT;
-    if ((!output && !error) || (output == j->output_number && error == j->error_number))
+    bool same_start = j->output_start.output_bytes == s->output_start.output_bytes &&
+                      j->output_start.error_bytes == s->output_start.error_bytes;
+    if (has_new_numbers(j, s)) {
+        j->output_number = s->output_number;
+        j->error_number = s->error_number;
+    } else if (same_start) {
         return;
-    j->output_number = output;
-    j->error_number = error;
+    }
+    j->output_start = s->output_start;
     if (commit_begin_lazy_write(j->daemon) &&
         store_set_why(j->daemon->store, &j->facts, j->why, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);

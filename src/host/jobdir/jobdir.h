@@ -157,6 +157,7 @@ struct jobdir_started {
     bool signals;           /* the supervisor handles signal-N and limit; older releases do not */
     uint32_t output_number; /* with claim_output: the number in the name of the new file, or 0 */
     uint32_t error_number;  /* the same with claim_error */
+    struct output_start output_start;
 };
 
 #define JOBDIR_STARTED_INIT                                                                        \

@@ -27,8 +27,9 @@ static void add_tail(struct text *log, const struct job_view *job, bool errors)
         fd = job_output_open(job, 0, errors, NULL, NULL);
     if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
         return;
+    uint64_t start = job_output_start_bytes(job, task, errors);
     ssize_t len =
-        pread(fd, tail, sizeof tail, st.st_size > TAIL_BYTES ? st.st_size - TAIL_BYTES : 0);
+        pread(fd, tail, sizeof tail, job_output_tail_offset(st.st_size, start, sizeof tail));
     text_addn(log, tail, len > 0 ? (size_t)len : 0);
     text_add(log, "\n");
 }

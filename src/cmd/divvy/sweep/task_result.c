@@ -35,9 +35,14 @@ void task_results_done(struct task_results *l)
     free(l->items);
 }
 
+static uint32_t failed_task(const struct job_view *v)
+{
+    return v->exit.task > 0 ? (uint32_t)v->exit.task : 0;
+}
+
 static int open_log_of_failed_task(const struct job_view *v, bool errors, char **ret_path)
 {
-    uint32_t task = v->exit.task > 0 ? (uint32_t)v->exit.task : 0;
+    uint32_t task = failed_task(v);
     int fd = job_output_open(v, task, errors, ret_path, NULL);
     if (fd < 0 && task) /* its processes share one file */
         return job_output_open(v, 0, errors, ret_path, NULL);
@@ -52,8 +57,11 @@ static void add_tail(struct text *log, const struct job_view *v, bool errors, of
     auto_close int fd = open_log_of_failed_task(v, errors, ret_path);
     if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
         return;
-    ssize_t len = pread(fd, tail, (size_t)most, st.st_size > most ? st.st_size - most : 0);
-    if (len > 0 && st.st_size > most && tail[0] != '\n')
+    uint64_t start = job_output_start_bytes(v, failed_task(v), errors);
+    off_t from = job_output_tail_offset(st.st_size, start, most);
+    ssize_t len = pread(fd, tail, (size_t)most, from);
+    bool cut = from > 0 && (uint64_t)from != start;
+    if (len > 0 && cut && tail[0] != '\n')
         text_add(log, CUT_MARK);
     text_addn(log, tail, len > 0 ? (size_t)len : 0);
     text_add(log, "\n");
