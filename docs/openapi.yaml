@@ -2526,6 +2526,8 @@ components:
         gpu_mem_max_bytes: {type: integer, nullable: true, description: The total up to which a GPU share may borrow memory}
         gpu_mem_min_bytes: {type: integer, description: The least memory of each whole GPU. Absent if any will do}
         gpu_mem_auto: {type: boolean, description: "divvyd sets `request` from measurements. Absent if not"}
+        gpu_mem_uneven: {type: boolean, description: "With `gpu_mem_auto`: the tasks of its array differ in size or ran out of memory, so those that wait get whole GPUs. Absent if not"}
+        gpu_mem_maybe_short: {type: boolean, description: "With `gpu_mem_auto`: it completed on part of a GPU, which may have been too small. Absent if not"}
         suggested_request: {type: string, description: "For a completed job with `gpu_mem_auto`, the options for next time, such as `--gpu-mem 7G`. Absent if the peak is unknown; lists may omit it"}
         dedicated: {type: boolean, description: The job never gets a GPU share. Absent if it may}
         retries: {type: integer, description: How often the job is requeued after it fails. Absent if never}

@@ -14,7 +14,7 @@ PATIENCE = 600  # includes the import
 @pytest.mark.parametrize("release, size", [("python_packages", "7G"), ("python_packages", "auto"), ("old_pytorch", "auto")])
 def test_six_tasks_complete_at_their_first_attempt_three_at_a_time(box, request, release, size):
     python_packages = request.getfixturevalue(release)
-    waves = [[1], [2, 3, 4], [5, 6]] if size == "auto" else [[1, 2, 3], [4, 5, 6]]
+    waves = [[1], [6], [2, 3, 4], [5]] if size == "auto" else [[1, 2, 3], [4, 5, 6]]
     runtime = frameworks.build_runtime(python_packages, box.folder / "runtime")
     box.machine.up("rtx4090:1", *frameworks.DRIVER, "--with", "context:450")
     box.divvy.configure("gpus: {default: {pool: queue, mode: shared}}\nsoft_defaults: on\n")

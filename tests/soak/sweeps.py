@@ -78,20 +78,32 @@ def managed_sweep(site: Deployment, dice: Random) -> bool:
     return sweep.reports_its_end(copies()) and reported
 
 
+def run_held_task(site: Deployment, dice: Random, job: Job, index: int) -> None:
+    def shown() -> dict:
+        return site.get(f"/v1/jobs/{job.id + index}")
+
+    def ended() -> bool:
+        return shown()["state"] in harness.ENDED
+    site.insist(job.user, "release", f"{job.id}_{index}", unless=lambda: not shown()["hold"])
+    while not ended():
+        site.wait(lambda: site.ledger.holders(job.name) or ended(), f"task {index} of {job} starts", every=0.2)
+        for run in site.ledger.holders(job.name):
+            site.linger(dice.uniform(1, 3))  # for divvyd to measure it
+            site.ledger.finish_run(run)
+            site.wait(lambda: not run.alive(), f"{run} ends")
+
+
 @action
 @long_only
 @needs_room
 def automatically_sized_sweep(site: Deployment, dice: Random) -> bool:
-    """The second task requests what the first needed. The third needs over half of a GPU, and must still complete."""
-    sizes = f"3G,2G,{(min(site.memory_bytes) >> 31) + 4}G"
+    """The second task requests what the first and last needed. The third needs over half of a GPU, and must complete."""
+    sizes = f"3G,2G,{(min(site.memory_bytes) >> 31) + 4}G,3G"
     job = Job(site, any_user(site, dice), "--gpu-mem", "auto", "--param", f"memory={sizes}", "--array", "%1",
-              memory="{memory}", runs=3)
+              "--hold", memory="{memory}", runs=4)
     job.requeues = 1
-    while not job.ended():
-        if run := job.holding():
-            site.linger(dice.uniform(1, 3))  # for divvyd to measure it
-            site.ledger.finish_run(run)
-            site.wait(lambda: not run.alive(), f"{run} ends")
+    for index in 0, 3, 1, 2:
+        run_held_task(site, dice, job, index)
     job.wait()
     runs = site.ledger.runs(job.name)
     for before, run in zip(runs, runs[1:]):

@@ -489,6 +489,10 @@ static void rows_size_notes(struct table *t, const struct job_view *v)
         row(t, "note",
             "--gpu-mem auto measured nothing: the job used no GPU memory, ended too soon, or the "
             "driver does not report its use. To share a GPU, give a size");
+    if (v->request.auto_mem && v->gpu_estimate.uneven)
+        row(t, "note",
+            "the tasks differ in size or ran out of memory, so --gpu-mem auto gives the waiting "
+            "tasks whole GPUs");
     if (job_format_slice_timeout(&words, v))
         row(t, "note", words.buf);
     if (!v->request.mem_bytes || !v->place.count || v->place.items[0].kind == ALLOCATION_SHARE)

@@ -15,11 +15,55 @@
 
 /* ---- the estimate ---- */
 
+static uint32_t stepped_mib(uint64_t bytes)
+{
+    return (uint32_t)((bytes / MIB + PEAK_STEP_MIB - 1) / PEAK_STEP_MIB * PEAK_STEP_MIB);
+}
+
 static struct gpu_estimate with_peak(struct gpu_estimate estimate, uint64_t bytes)
 {
-    uint64_t steps = (bytes / MIB + PEAK_STEP_MIB - 1) / PEAK_STEP_MIB;
-    estimate.peak_mib = MAX_OF(estimate.peak_mib, (uint32_t)(steps * PEAK_STEP_MIB));
+    estimate.peak_mib = MAX_OF(estimate.peak_mib, stepped_mib(bytes));
     return estimate;
+}
+
+/* A difference of one step may be only rounding. */
+static bool exceeds_margin(uint32_t high_mib, uint32_t low_mib)
+{
+    return high_mib > low_mib + PEAK_STEP_MIB &&
+           high_mib * MIB > right_size_with_margin(low_mib * MIB);
+}
+
+static bool is_between_measured(struct gpu_estimate estimate)
+{
+    return estimate.earlier_measured && estimate.later_measured;
+}
+
+bool auto_size_was_confined(struct gpu_estimate estimate, const struct allocation *had)
+{
+    if (had->mem_ppm > PPM / 2)
+        return false;
+    /* Any other slice stands for a whole GPU in a fixed layout. */
+    return had->kind == ALLOCATION_SHARE || is_between_measured(estimate);
+}
+
+bool auto_size_is_outgrown(struct gpu_estimate estimate, uint64_t peak_bytes)
+{
+    return estimate.least_mib && exceeds_margin(stepped_mib(peak_bytes), estimate.least_mib);
+}
+
+bool auto_size_matches(struct gpu_estimate estimate, uint64_t peak_bytes)
+{
+    if (!peak_bytes || !estimate.least_mib || auto_size_is_outgrown(estimate, peak_bytes))
+        return false;
+    return !exceeds_margin(estimate.least_mib, stepped_mib(peak_bytes));
+}
+
+bool auto_size_maybe_short(struct gpu_estimate estimate, const struct allocation *had,
+                           uint64_t peak_bytes)
+{
+    if (!auto_size_was_confined(estimate, had))
+        return false;
+    return estimate.uneven || (peak_bytes && !auto_size_matches(estimate, peak_bytes));
 }
 
 struct gpu_estimate auto_size_after_success(struct gpu_estimate old, const struct allocation *had,
@@ -29,7 +73,12 @@ struct gpu_estimate auto_size_after_success(struct gpu_estimate old, const struc
     bool comparable = had->mem_ppm > PPM / 2 || !old.load_percent;
     if (x->gpu_mem_peak_bytes && x->gpu_load_known && comparable)
         old.load_percent = MAX_OF(old.load_percent, x->gpu_load_percent ? x->gpu_load_percent : 1);
-    return with_peak(old, x->gpu_mem_peak_bytes);
+    uint32_t mib = stepped_mib(x->gpu_mem_peak_bytes);
+    if (mib && !auto_size_was_confined(old, had))
+        old.least_mib = old.least_mib ? MIN_OF(old.least_mib, mib) : mib;
+    old = with_peak(old, x->gpu_mem_peak_bytes);
+    old.uneven |= auto_size_is_outgrown(old, old.peak_mib * MIB);
+    return old;
 }
 
 struct gpu_estimate auto_size_after_shortage(struct gpu_estimate old, const struct allocation *had,
@@ -147,6 +196,8 @@ static const struct gpu *find_part(const struct inventory *inv, const struct req
                                 .load = estimate.load_percent / 100.0,
                                 .fraction = 1 };
     const struct gpu *best = NULL;
+    if (estimate.uneven || !is_between_measured(estimate))
+        return NULL;
     if (!estimate.load_percent || estimate.load_percent > AUTO_SIZE_LOAD_MAX_PERCENT)
         return NULL;
     for (size_t i = 0; i < inv->gpu_count; i++) {
@@ -230,6 +281,7 @@ void auto_size_add_options(struct text *t, const struct inventory *inv, const st
                            struct gpu_estimate estimate)
 {
     struct right_size size = { .profile = NULL };
+    estimate.earlier_measured = estimate.later_measured = true;
     const struct gpu *gpu = find_part(inv, old, estimate, &size);
     struct request r = auto_size_request(inv, old, estimate, false);
     r.mem_bytes = request_memory_bytes(&r);

@@ -1,11 +1,13 @@
 /*
  * auto_size.h - the decisions of --gpu-mem auto.
  *
- * The tasks of an array have one estimate, which only rises. A task's request follows from that
- * estimate and the GPUs, so it can be computed again at any time:
+ * A task shares a GPU only if an earlier and a later task of its array were measured on whole GPUs.
+ * No task does once a peak exceeds the lowest measured peak by more than the safety margin.
  *
- * - With a known peak and a low load, it is the part that right_size.h advises for the smallest GPU
- *   that can be divided so. Then every GPU of a mixed server can run the tasks.
+ * A task's request follows from its estimate and the GPUs, so it can be computed again at any time:
+ *
+ * - If it may share and the load is low, it is the part that right_size.h advises for the smallest
+ *   GPU that can be divided so. Then every GPU of a mixed server can run the tasks.
  * - Otherwise it is a whole GPU. Where unmanaged processes or a fixed layout rule that out, it is
  *   the largest allocation that they leave.
  *
@@ -20,6 +22,16 @@
 
 /* Above this load, two tasks on a GPU may gain less than a fifth, and each takes far longer. */
 #define AUTO_SIZE_LOAD_MAX_PERCENT 66
+
+/* True if the task had only a part of a GPU, so that its peak may be less than it wanted. */
+bool auto_size_was_confined(struct gpu_estimate estimate, const struct allocation *had);
+/* True if the peak is known and agrees with the measured peaks. */
+bool auto_size_matches(struct gpu_estimate estimate, uint64_t peak_bytes);
+/* True if the peak exceeds the measurement by more than the margin. */
+bool auto_size_is_outgrown(struct gpu_estimate estimate, uint64_t peak_bytes);
+/* True if a task that ended with this peak may have adapted to a lack of memory. */
+bool auto_size_maybe_short(struct gpu_estimate estimate, const struct allocation *had,
+                           uint64_t peak_bytes);
 
 struct gpu_estimate auto_size_after_success(struct gpu_estimate old, const struct allocation *had,
                                             const struct job_exit *x);
@@ -37,7 +49,7 @@ struct request auto_size_request(const struct inventory *inv, const struct reque
 /* Could a rerun get at least a GiB more than `had_bytes`? */
 bool auto_size_has_larger(const struct inventory *inv, const struct request *r, uint64_t had_bytes);
 
-/* Appends the same request as options: "--gpu-mem 7G" or "--gpus 1". */
+/* Appends the request for tasks of this size as options: "--gpu-mem 7G" or "--gpus 1". */
 void auto_size_add_options(struct text *t, const struct inventory *inv, const struct request *old,
                            struct gpu_estimate estimate);
 

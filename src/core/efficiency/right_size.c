@@ -52,7 +52,7 @@ const struct gpu *right_size_largest_gpu(const struct inventory *inv, const char
 }
 
 /* Memory is sampled every few seconds, which misses short peaks. */
-static uint64_t with_margin(uint64_t peak_bytes)
+uint64_t right_size_with_margin(uint64_t peak_bytes)
 {
     return peak_bytes + peak_bytes / 10;
 }
@@ -63,7 +63,7 @@ struct request right_size_slice_request(const struct gpu_model *model, const str
 {
     struct request r = { .kind = REQUEST_BY_SIZE, .count = 1 };
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
-    uint64_t need = peak_bytes ? with_margin(peak_bytes) : p->mem_bytes;
+    uint64_t need = peak_bytes ? right_size_with_margin(peak_bytes) : p->mem_bytes;
     uint64_t rounded = (need + GIB - 1) / GIB * GIB, all = p->mem_bytes / MIB * MIB;
     uint32_t compute_ppm = profile_compute_ppm(model, p);
     const struct {
@@ -109,7 +109,7 @@ static bool find_slice(const struct gpu_model *model, const struct measured_use 
 {
     struct request r = { .kind = REQUEST_BY_SIZE,
                          .count = 1,
-                         .mem_bytes = with_margin(use->peak_bytes),
+                         .mem_bytes = right_size_with_margin(use->peak_bytes),
                          .exact = true };
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     size_t count = request_fits(&r, model, fits);
@@ -135,7 +135,7 @@ bool right_size_find_share(const struct gpu *gpu, const struct measured_use *use
     for (uint32_t tenants = TENANTS_MAX; tenants >= 2; tenants--) {
         uint64_t bytes = sharing_capacity_bytes(gpu) / tenants / GIB * GIB; /* easy to type */
         double slowdown = slowdown_on(use, right_size_share_fraction(gpu, bytes));
-        if (bytes < with_margin(use->peak_bytes) || slowdown > RIGHT_SIZE_SLOWDOWN_MAX)
+        if (bytes < right_size_with_margin(use->peak_bytes) || slowdown > RIGHT_SIZE_SLOWDOWN_MAX)
             continue;
         *ret = (struct right_size){
             .tenants = tenants,

@@ -31,6 +31,9 @@ struct right_size {
     struct request request;        /* by size */
 };
 
+/* Returns the peak plus the safety margin. */
+uint64_t right_size_with_margin(uint64_t peak_bytes);
+
 /* Returns false if no part of the GPU will do. Without MIG, it needs `may_share`. */
 bool right_size_find(const struct gpu *gpu, const struct measured_use *use, bool may_share,
                      struct right_size *ret);

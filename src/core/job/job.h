@@ -210,6 +210,7 @@ struct job_attrs {
     bool has_params;         /* its spec has `params` */
     bool attached;           /* started by `divvy run` */
     bool auto_rerun;         /* --gpu-mem auto: it has used up its rerun on a whole GPU */
+    bool auto_maybe_short;   /* --gpu-mem auto: its part of a GPU may have been too small */
     bool ends_with_booking;  /* no --time; its booking counts (daemon/bookings/bookings.h) */
     bool soft_time;          /* it has no --time, and may run beyond its nominal length */
     bool soft_mem;           /* in views: mem_bytes applies only while the host is short of RAM */

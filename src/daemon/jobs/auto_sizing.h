@@ -1,7 +1,7 @@
 /*
  * auto_sizing.h - applies the decisions of --gpu-mem auto (core/efficiency/auto_size.h) to jobs.
  *
- * Every live task stores its array's estimate, in the transaction that ends the task which raised
+ * Every live task stores its array's estimate, in the transaction that ends the task which changed
  * it. The requests of pending tasks are brought up to date before each scheduling cycle, but only
  * if an estimate, a job or the GPUs have changed.
  *
@@ -13,6 +13,8 @@
 
 #include "daemon/jobs/jobs.h"
 
+/* Call for a job that is being loaded: completes an estimate that 0.4 or 0.5 has stored. */
+void auto_sizing_upgrade(const struct daemon *d, struct job_attrs *f);
 /* Call when a job enters the scheduler. */
 void auto_sizing_on_queued(const struct job *j);
 /*

@@ -323,8 +323,11 @@ void eligibility_on_state_change(struct job *j)
     const struct map *awaited = &j->daemon->jobs->awaited;
     if (map_get(awaited, j->id) || map_get(awaited, j->array_id))
         invalidate_dependents(j);
-    if (job_state_ended(j->state))
-        drop_slot(j);
+    if (!job_state_ended(j->state))
+        return;
+    drop_slot(j);
+    if (j->request.auto_mem && j->waits) /* another task may have to be measured */
+        eligibility_invalidate(j->daemon, j->waits);
 }
 
 void dependencies_on_rerun(struct daemon *d)
@@ -395,7 +398,8 @@ void eligibility_take_slot(struct job *j)
     }
 }
 
-static void fill_slots(struct daemon *d, struct eligibility *w)
+/* `early` may be NULL. Only tasks that were put first precede it. */
+static void fill_slots(struct daemon *d, struct eligibility *w, struct job *early)
 {
     while (w->reordered && w->slots < w->array.running_max) {
         struct job *j = find_reordered(d, w);
@@ -403,6 +407,8 @@ static void fill_slots(struct daemon *d, struct eligibility *w)
         if (j)
             give_slot(j);
     }
+    if (wants_slot(early) && w->slots < w->array.running_max)
+        give_slot(early);
     for (; w->next < w->array.count && w->slots < w->array.running_max; w->next++) {
         struct job *j = task_at(d, w, w->next);
         if (wants_slot(j))
@@ -570,7 +576,7 @@ void eligibility_tick(struct daemon *d)
         w->stale = false;
         if (w->depend.count && !w->never)
             check_dependencies(d, w);
-        fill_slots(d, w);
+        fill_slots(d, w, auto_sizing_advance_last(d, w));
     }
     d->batch_pending = jobs->stale_count > 0;
 }

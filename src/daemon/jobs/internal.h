@@ -102,6 +102,13 @@ void port_release(struct job *j);
 /* Schedules `w` for re-evaluation in this loop iteration. */
 void eligibility_invalidate(struct daemon *d, struct eligibility *w);
 
+/* ---- auto_sizing_order.c ---- */
+
+/* Chooses the task of an array that starts early to be measured. Returns it, or NULL. */
+struct job *auto_sizing_advance_last(struct daemon *d, struct eligibility *w);
+/* The job's queue position, as `order` of struct sched_job. */
+uint64_t auto_sizing_order(const struct job *j);
+
 /* ---- corresponding_tasks.c ---- */
 
 void corresponding_add_job(struct job *j);

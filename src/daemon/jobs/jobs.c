@@ -93,6 +93,7 @@ struct sched_job job_as_scheduled(const struct job *j)
     s.exempt = s.exempt || j->tenant;
     s.request = j->tenant ? (struct request){ .count = 0 } : job_effective_request(j);
     s.mem_bytes = auto_sizing_ram_bytes(j);
+    s.order = auto_sizing_order(j);
     share_time_as_scheduled(&s.facts);
     return s;
 }
@@ -197,6 +198,7 @@ static int load_job(const struct job_row *row, void *arg)
     struct daemon *d = arg;
     struct job_row upgraded = *row;
     upgrade_default_time(d, &upgraded.facts);
+    auto_sizing_upgrade(d, &upgraded.facts);
     struct job *j = jobs_add(d, &upgraded);
     if (j->state == JOB_PENDING)
         return 0;

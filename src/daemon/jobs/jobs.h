@@ -151,6 +151,7 @@ struct eligibility {
     uint64_t blocker;       /* the earlier job that a singleton waits for */
     struct job_array array; /* count 0: none */
     uint64_t *peers;        /* per task, with `aftercorr` (corresponding_tasks.c); or NULL */
+    uint64_t early_task;    /* it starts early, to be measured (auto_sizing_order.c); 0: none */
     uint32_t slots;         /* how many of the running_max slots are taken */
     uint32_t next;          /* no task before this position waits for a slot */
     bool reordered;         /* a task that was put first may be waiting for a slot */

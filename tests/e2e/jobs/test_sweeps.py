@@ -62,13 +62,13 @@ def test_corrections_keep_the_placeholders(divvy):
 def test_the_queue_shows_the_values_on_a_narrow_terminal(divvy):
     def drawn(columns, *params):
         job = divvy.submit("--gpu-mem", "auto", *params, "--param", "seed=1..10", "--array", "%2", "--", "sleep", "600")
-        divvy.wait_state(job + 1, "running")
+        divvy.wait_state(job + 19, "running")
         text = harness.on_terminal([divvy.client, "queue"], divvy.env, columns=columns)
         divvy.run("cancel", job)
         return text
 
-    assert "lr=0.1 seed=2" in drawn(80, "--param", "lr=0.1,0.01")
-    assert "sleep…lr=0.1 seed=2" in drawn(120, "--param", "model=" + "x" * 80, "--param", "lr=0.1,0.01")
+    assert "lr=0.1 seed=1" in drawn(80, "--param", "lr=0.1,0.01")
+    assert "sleep…lr=0.1 seed=1" in drawn(120, "--param", "model=" + "x" * 80, "--param", "lr=0.1,0.01")
 
 
 def test_a_script_sweeps_and_its_failures_keep_their_values(divvy, box):

@@ -39,8 +39,9 @@ def test_a_rerun_takes_the_free_gpu_and_a_larger_one_if_that_fails_too(box):
     divvy = serve(box, "a100-80gb", "rtx4090")
     training = divvy.submit("--gpus", "1", "--gpu-type", "a100", "--", "sleep", "600")
     divvy.wait_state(training, "running")
-    first = divvy.submit("--gpu-mem", "auto", "--array", "0-1", "--output", "out-%j", "--", "sh", "-c", TASK, PROBE, "2G", "30G")
+    first = divvy.submit("--gpu-mem", "auto", "--array", "0-2", "--output", "out-%j", "--", "sh", "-c", TASK, PROBE, "2G", "30G", "2G")
     complete(box, first)
+    complete(box, first + 2)
     until(lambda: (shown := divvy.show(first + 1))["state"] == "pending" and shown["attempt"] == 2, "it fails on the RTX 4090")
     divvy.run("cancel", training)
     assert complete(box, first + 1, attempt=3)["addresses"] == ["gpu0"]
@@ -60,8 +61,9 @@ def test_only_as_many_tasks_run_as_fit_the_ram(box, limit):
     box.divvy.configure("gpus: {default: {pool: queue, mode: shared}}\ncgroup_root: /cgroup.procs/divvy\n")
     divvy = box.divvy.start()
     eat = f"""'{sys.executable}' -c 'b"x" * (130 << 20)'\n"""
-    divvy.submit("--gpu-mem", "auto", "--array", "0-3", "--output", "out-%j", "--", "sh", "-c", eat + TASK, PROBE, *["2G"] * 4)
+    divvy.submit("--gpu-mem", "auto", "--array", "0-4", "--output", "out-%j", "--", "sh", "-c", eat + TASK, PROBE, *["2G"] * 5)
     complete(box, 1)
+    complete(box, 5)
     divvy.wait_state(3, "running")
     divvy.kill()
     divvy.start()

@@ -1,74 +1,28 @@
-"""--gpu-mem auto: the first task of an array is measured, and the others get its size."""
-import os
-import signal
+"""--gpu-mem auto: the first and last task of an array are measured, and the others get their size."""
 import sys
 
 import pytest
 
 import harness
+from auto_sweeps import TASK, TORCH_OOM, address, complete, measure_ends, measured, requested_gib, serve, sweep
 from harness import until
 from host import require
 from queries import look
 
 ANNA = 23471
-# Holds the memory in argument number DIVVY_ARRAY_INDEX, and completes when its probe is terminated.
-TASK = """shift ${DIVVY_ARRAY_INDEX:-0}
-case $1 in *G) ;; *) echo "$1" >&2; exit 1 ;; esac
-while [ -e pause-$DIVVY_JOB_ID ]; do sleep 0.05; done
-"$0" -q --mem $1 --seconds 600 &
-echo $! >pid-$DIVVY_ATTEMPT
-wait $!
-[ $? = 143 ]"""
-TORCH_OOM = "torch.OutOfMemoryError: CUDA out of memory. Tried to allocate 2.00 GiB"
-
-
-def serve(box, gpus="rtx4090:1", mode="shared", more=""):
-    box.machine.up(gpus)
-    box.divvy.configure(f"gpus: {{default: {{pool: queue, mode: {mode}}}}}\n{more}\n")
-    return box.divvy.start()
-
-
-def sweep(box, tasks, *options):
-    array = ["--array", f"0-{len(tasks) - 1}"] if len(tasks) > 1 else []
-    return box.divvy.submit("--gpu-mem", "auto", *array, "--output", "out-%j", *options, "--",
-                            "sh", "-c", TASK, harness.PROGRAMS / "divvy-probe", *tasks)
-
-
-def measured(box, job, attempt=1):
-    """Waits until divvyd has sampled the task's memory, and returns its probe's PID."""
-    path = box.folder / f"pid-{job}.{attempt}"
-    pid = int(until(lambda: path.exists() and path.read_text(), f"attempt {attempt} of job {job} starts"))
-    box.divvy.wait_state(job, "running")
-    until(lambda: any(p["pid"] == pid and p["memory_bytes"] > 1 << 30
-                      for gpu in box.machine.status()["cards"] for p in gpu["processes"]), "it has its memory")
-    look(box.divvy)
-    return pid
-
-
-def complete(box, job, attempt=1):
-    os.kill(measured(box, job, attempt), signal.SIGTERM)
-    return box.divvy.wait_state(job, "completed")
-
-
-def address(divvy, job):
-    return divvy.wait_state(job, "running")["addresses"][0]
-
-
-def requested_gib(divvy, job):
-    return (divvy.show(job)["request"].get("mem_bytes") or 0) >> 30
 
 
 def test_a_task_that_outgrows_the_measured_size_runs_again_before_its_siblings(box):
     divvy = serve(box, more="sharing: {shim: on}")
-    sweep(box, ["5G", "5G", "15G", "5G", "5G"], "--retries", "1", "--on-end", "echo $DIVVY_JOB_ID >>ended")
+    sweep(box, ["5G", "5G", "15G", "5G", "5G", "5G"], "--retries", "1", "--on-end", "echo $DIVVY_JOB_ID >>ended")
     dependent = divvy.submit("--dependency", "afterok:1", "--", "true")
-    assert complete(box, 1)["addresses"] == ["gpu0"]
+    assert measure_ends(box, 1, 6) == ["gpu0"] * 2
     assert address(divvy, 2) == address(divvy, 4) == "gpu0/shared.7gb"
-    until(lambda: requested_gib(divvy, 5) == 11, "the estimate rises")
+    until(lambda: requested_gib(divvy, 5) == 0, "the waiting task asks for a whole GPU")
     divvy.kill()
     divvy.start()
     complete(box, 2)
-    assert (divvy.show(5)["state"], requested_gib(divvy, 5)) == ("pending", 11)
+    assert (divvy.show(5)["state"], requested_gib(divvy, 5)) == ("pending", 0)
     complete(box, 4)
     until(lambda: "running again on a whole GPU" in (box.folder / "out-3").read_text(), "the log has a note")
     again = complete(box, 3, attempt=2)
@@ -77,14 +31,14 @@ def test_a_task_that_outgrows_the_measured_size_runs_again_before_its_siblings(b
     assert complete(box, 5)["addresses"] == ["gpu0"]
     divvy.wait_state(dependent, "completed")
     until(lambda: not divvy.json("queue")["jobs"], "the hooks have run")
-    assert len((box.folder / "ended").read_text().split()) == 5
+    assert len((box.folder / "ended").read_text().split()) == 6
 
 
 @pytest.mark.parametrize("option, attempts", [("--error=err-%j", 2), ("--no-requeue", 1)])
 def test_only_a_lack_of_memory_is_rerun_and_only_once(box, option, attempts):
     divvy = serve(box)
-    sweep(box, ["5G", "KeyError: 'lr'", TORCH_OOM + "\nwandb: loss 0.5" * 2000], option)
-    complete(box, 1)
+    sweep(box, ["5G", "KeyError: 'lr'", TORCH_OOM + "\nwandb: loss 0.5" * 2000, "5G"], option)
+    measure_ends(box, 1, 4)
     assert [divvy.wait_state(job, "failed")["attempt"] for job in (2, 3)] == [1, attempts]
     copy = divvy.wait_state(divvy.submit("--again", "1", "--failed") + 1, "failed")
     assert (copy["gpu_mem_auto"], copy["addresses"], copy["attempt"]) == (True, ["gpu0"], 1)
@@ -110,8 +64,8 @@ def test_a_task_whose_memory_a_sibling_took_runs_again(box):
     divvy = serve(box)
     box.machine.sim("fault", "gpu0", "host-pids")  # no limit can be enforced
     (box.folder / "pause-3").touch()
-    sweep(box, ["5G", "20G", "5G"])
-    complete(box, 1)
+    sweep(box, ["5G", "20G", "5G", "5G"])
+    measure_ends(box, 1, 4)
     assert address(divvy, 3) == "gpu0/shared.7gb"
     measured(box, 2)
     (box.folder / "pause-3").unlink()
@@ -123,8 +77,8 @@ def test_a_task_whose_memory_a_sibling_took_runs_again(box):
 def test_a_crowded_out_task_runs_again_without_a_message(box):
     divvy = serve(box)
     (box.folder / "pause-3").touch()
-    sweep(box, ["5G", "20G", "30G"], "--error", "/dev/null")
-    complete(box, 1)
+    sweep(box, ["5G", "20G", "30G", "5G"], "--error", "/dev/null")
+    measure_ends(box, 1, 4)
     assert address(divvy, 3) == "gpu0/shared.7gb"
     measured(box, 2)
     (box.folder / "pause-3").unlink()
@@ -134,18 +88,18 @@ def test_a_crowded_out_task_runs_again_without_a_message(box):
 
 def test_tasks_do_not_wait_for_a_process_that_appears_on_their_gpu(box):
     divvy = serve(box)
-    sweep(box, ["5G", "5G"], "--hold")
+    sweep(box, ["5G"] * 3, "--hold")
     box.machine.program("python3", "--mem", "1G")
     look(divvy)
     divvy.run("release", 1)
-    assert complete(box, 1)["addresses"] == ["gpu0/shared.22gb"]
+    assert measure_ends(box, 1, 3) == ["gpu0/shared.22gb"] * 2
     assert address(divvy, 2) == "gpu0/shared.7gb"
 
 
 def test_a_task_gets_a_slice_and_reruns_on_the_whole_mig_gpu(box):
     divvy = serve(box, "h100-80gb-pcie:1", "auto")
-    sweep(box, ["5G", "5G", "15G"])
-    complete(box, 1)
+    sweep(box, ["5G", "5G", "15G", "5G"])
+    measure_ends(box, 1, 4)
     assert "/1g.10gb" in complete(box, 2)["addresses"][0]
     assert complete(box, 3, attempt=2)["addresses"] == ["gpu0"]
     assert requested_gib(divvy, 2) == 6
@@ -154,8 +108,8 @@ def test_a_task_gets_a_slice_and_reruns_on_the_whole_mig_gpu(box):
 @pytest.mark.slow
 def test_a_task_that_is_killed_for_exceeding_its_share_runs_again(box):
     serve(box)
-    sweep(box, ["5G", "22G"])
-    complete(box, 1)
+    sweep(box, ["5G", "22G", "5G"])
+    measure_ends(box, 1, 3)
     assert complete(box, 2, attempt=2)["addresses"] == ["gpu0"]
 
 
@@ -164,10 +118,10 @@ def test_a_task_that_is_killed_for_exceeding_its_share_runs_again(box):
 def test_a_task_that_exceeds_the_default_ram_of_its_share_runs_again(box, options, end):
     require("memory controller")
     divvy = serve(box, more="node: {memory: 2G}")
-    eat = f"""[ $DIVVY_JOB_ID = 1 ] || exec '{sys.executable}' -c 'b"x" * (1100 << 20)'\n"""
-    divvy.submit("--gpu-mem", "auto", "--array", "0-1", *options, "--", "sh", "-c", eat + TASK,
-                 harness.PROGRAMS / "divvy-probe", "5G")
-    complete(box, 1)
+    eat = f"""[ $DIVVY_JOB_ID != 2 ] || exec '{sys.executable}' -c 'b"x" * (1100 << 20)'\n"""
+    divvy.submit("--gpu-mem", "auto", "--array", "0-2", *options, "--", "sh", "-c", eat + TASK,
+                 harness.PROGRAMS / "divvy-probe", *["5G"] * 3)
+    measure_ends(box, 1, 3)
     job = divvy.wait(2)
     assert (job["state"], job["attempt"]) == end
 
@@ -176,9 +130,9 @@ def test_a_task_that_exceeds_the_default_ram_of_its_share_runs_again(box, option
 def test_a_task_that_is_cancelled_while_it_is_stopped_for_its_memory_is_not_rerun(box):
     divvy = serve(box)
     linger = "trap 'until [ -e go ]; do sleep 0.1; done' TERM\n"
-    divvy.submit("--gpu-mem", "auto", "--array", "0-1", "--", "sh", "-c", linger + TASK,
-                 harness.PROGRAMS / "divvy-probe", "5G", "22G")
-    complete(box, 1)
+    divvy.submit("--gpu-mem", "auto", "--array", "0-2", "--", "sh", "-c", linger + TASK,
+                 harness.PROGRAMS / "divvy-probe", "5G", "22G", "5G")
+    measure_ends(box, 1, 3)
     divvy.wait_state(2, "ending")
     divvy.run("cancel", "1_1")
     divvy.kill()
@@ -190,8 +144,8 @@ def test_a_task_that_is_cancelled_while_it_is_stopped_for_its_memory_is_not_reru
 @pytest.mark.root
 def test_a_cooperative_gpu_is_shared_only_with_the_owners_jobs(box):
     divvy = serve(box)
-    sweep(box, ["5G", "5G"])
-    complete(box, 1)
+    sweep(box, ["5G"] * 3)
+    measure_ends(box, 1, 3)
     measured(box, 2)
     small = ["--gpu-mem", "2G", "--output", "/dev/null", "--", "sleep", "600"]
     assert address(divvy, divvy.submit(*small)) == "gpu0/shared.2gb"
@@ -205,9 +159,9 @@ def test_change_run_and_refusals(box):
     divvy = serve(box)
     shown = divvy.run("run", "--gpu-mem", "auto", "--", "printenv", "XLA_PYTHON_CLIENT_PREALLOCATE")
     assert shown.stdout == "false\n" and "suggested_request" not in divvy.wait(1)
-    first = sweep(box, ["5G", "5G"])
+    first = sweep(box, ["5G"] * 3)
     divvy.run("hold", f"{first}_1")
-    complete(box, first)
+    measure_ends(box, first, first + 2)
     for options, gib, auto in (("--time 1h", 7, True), ("--gpu-mem 3G", 3, None), ("--gpu-mem auto", 7, True)):
         divvy.run("change", first, *options.split())
         assert (requested_gib(divvy, first + 1), divvy.show(first + 1).get("gpu_mem_auto")) == (gib, auto)

@@ -137,3 +137,16 @@
   cause: The help lists --dry-run on the line of --when, whose alias it is.
   replace:
     - [test_completion, 'set(words(divvy, f"{command} --")) ==', 'set(words(divvy, f"{command} --")) - ({"--dry-run"} - {*listed}) ==']
+
+- class: corrected
+  cause: With --gpu-mem auto, the last task starts second and is measured too, and a shortage of memory ends the sharing.
+  replace:
+    - [test_gpu_mem_auto, '    return box.divvy.wait_state(job, "completed")', '    done = box.divvy.wait_state(job, "completed"); array = done.get("array") or {}; array.get("index") == 0 and complete(box, job + int(array["all"][2:])); return done']
+    - [test_gpu_mem_auto, '    array = ["--array"', '    tasks = tasks + tasks[:len(tasks) > 1]; array = ["--array"']
+    - [test_gpu_mem_auto, '"0-1"', '"0-2"']
+    - [test_gpu_mem_auto, 'probe", "5G")', 'probe", "5G", "5G", "5G")']
+    - [test_gpu_mem_auto, '"5G", "22G")', '"5G", "22G", "5G")']
+    - [test_gpu_mem_auto, 'ID = 1 ]', 'ID != 2 ]']
+    - [test_gpu_mem_auto, '5) == 11', '5) == 0']
+    - [test_gpu_mem_auto, '"pending", 11', '"pending", 0']
+    - [test_gpu_mem_auto, 'split()) == 5', 'split()) == 6']

@@ -102,12 +102,13 @@ def share_exceeded_beside_free_memory(lab: Lab) -> None:
 
 @scene("share", "a100-80gb rtx4090")
 def automatic_size_is_too_small(lab: Lab) -> None:
-    """Two tasks get the size of the first, and do not fit on the free GPU together."""
+    """Two tasks get the size of the first and the last, and do not fit on the free GPU together."""
     lab.started(lab.submit("train", BEN, gpus=1, only_gpu=0, limit=DAY))
-    small, *large = lab.sweep("task", [2000, 13000, 13001], gpu_mem="auto", limit=HOUR)
-    lab.started(small)
-    lab.pause(12)  # for divvyd to measure it
-    lab.finish(small)
+    first, *large, last = lab.sweep("task", [2000, 13000, 13001, 2001], gpu_mem="auto", limit=HOUR)
+    for small in first, last:
+        lab.started(small)
+        lab.pause(6)  # for divvyd to measure it
+        lab.finish(small)
     lab.wait(lambda: any(run.last_words == "failed" for task in large for run in task.runs), LATE)
     lab.finish(*large)
     lab.ended(*large, samples=LATE + 4)

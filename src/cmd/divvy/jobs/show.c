@@ -41,10 +41,16 @@ static int summarize(const struct session *s, struct client *c, const struct swe
                      bool has_params, struct text *t, struct err *e)
 {
     AUTO(job_view) struct job_view task = { .id = 0 };
+    AUTO(text) struct text doubtful = TEXT_INIT;
+    int r = sweep_add_maybe_short(c, sweep, &doubtful, e);
+    if (r < 0)
+        return r;
+    if (doubtful.len)
+        subcommand_note("%s", doubtful.buf);
     array_summary(c, sweep, sweep->of_batch || has_params, &s->screen, t);
     if (sweep->of_batch)
         return 0;
-    int r = client_job(c, array_relevant_task(sweep), &task, e);
+    r = client_job(c, array_relevant_task(sweep), &task, e);
     if (r < 0)
         return r;
     text_add(t, "\n");

@@ -192,6 +192,7 @@ int results_table_draw(struct client *c, const struct sweep *s, const struct scr
                        struct text *out, struct err *e)
 {
     AUTO(task_results) struct task_results l = { .items = NULL };
+    AUTO(text) struct text doubtful = TEXT_INIT;
     auto_free bool *wanted = mem_new((s->count + 1) * sizeof *wanted);
     size_t errors = choose_tasks(s, wanted);
     int r = task_results_read(c, s, wanted, &l, e);
@@ -204,6 +205,9 @@ int results_table_draw(struct client *c, const struct sweep *s, const struct scr
         text_addf(out, "For the other %zu tasks: divvy show --csv %" PRIu64 "\n", s->count - rows,
                   s->id);
     draw_notes(&l, out);
+    r = sweep_add_maybe_short(c, s, &doubtful, e);
+    if (doubtful.len)
+        text_addf(out, "%s.\n", doubtful.buf);
     draw_errors(s, &l, errors, out);
-    return 0;
+    return r;
 }

@@ -146,6 +146,7 @@ static int read_array(struct client *c, struct sweep *s, struct err *e)
 static void add_member(const struct job_view *v, void *arg)
 {
     struct sweep *s = arg;
+    s->auto_sized |= v->array_id && v->request.auto_mem;
     add_task(s, v->id, (uint32_t)v->id, v->state);
     record_run(&s->tasks[s->count - 1], v);
 }
@@ -164,6 +165,7 @@ int sweep_read(struct client *c, const struct job_view *member, enum sweep_scope
     }
     if (member->array) {
         ret->id = member->array_id;
+        ret->auto_sized = member->request.auto_mem;
         ret->array = text_dup(member->array);
         return read_array(c, ret, e);
     }
@@ -262,4 +264,20 @@ void sweep_annotate(struct client *c, const struct job_view *member, enum sweep_
     json_put_u64(j, "id", s.id);
     sweep_put_state(j, &s);
     json_put(out, "sweep", j);
+}
+
+int sweep_add_maybe_short(struct client *c, const struct sweep *s, struct text *out, struct err *e)
+{
+    AUTO(text) struct text list = TEXT_INIT;
+    for (size_t i = 0; s->auto_sized && i < s->count; i++) {
+        AUTO(job_view) struct job_view v = { .id = 0 };
+        int r = s->tasks[i].state == JOB_COMPLETED ? client_job(c, s->tasks[i].run_id, &v, e) : 0;
+        if (r < 0 && r != -ENOENT)
+            return r;
+        if (v.auto_maybe_short)
+            text_addf(&list, "%s#%s", list.len ? ", " : "", job_label(&v.facts).text);
+    }
+    if (list.len)
+        text_addf(out, "%s may have been short of GPU memory", list.buf);
+    return 0;
 }

@@ -26,6 +26,7 @@ struct sweep {
     char *name;  /* safe to print */
     char *array; /* all indices, as submitted; NULL: not an array */
     bool of_batch;
+    bool auto_sized;          /* it has an array with --gpu-mem auto */
     bool is_visible;          /* the caller may see its commands, and submit it again */
     struct sweep_task *tasks; /* in the order of submission */
     size_t count, alloc;
@@ -61,6 +62,8 @@ enum job_state sweep_state(const struct sweep *s);
 /* "waiting" for a pending task, otherwise the name of the state. */
 const char *sweep_state_word(enum job_state state);
 void sweep_add_headline(struct text *t, const struct sweep *s);
+/* Appends "#41_1, #41_2 may have been short of GPU memory", if --gpu-mem auto has marked a task. */
+int sweep_add_maybe_short(struct client *c, const struct sweep *s, struct text *out, struct err *e);
 /* Adds "state" and "counts", the number of tasks in each state. */
 void sweep_put_state(json_t *out, const struct sweep *s);
 /*

@@ -101,3 +101,17 @@ void sched_set_next(struct sched *s, const struct sched_job *job)
     }
     on_jobs_changed(s);
 }
+
+void sched_set_order(struct sched *s, uint64_t id, uint64_t order)
+{
+    struct entry *e = entries_get(&s->entries, id);
+    if (!e)
+        return;
+    bool queued = e->state == ENTRY_PENDING;
+    if (queued)
+        job_group_dequeue(e);
+    e->order = order;
+    if (queued)
+        job_group_enqueue(e);
+    on_jobs_changed(s);
+}

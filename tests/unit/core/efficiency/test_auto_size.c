@@ -35,13 +35,17 @@ static void add_unmanaged(size_t gpu, uint64_t bytes)
 static void expect(uint32_t peak_gib, uint32_t load, const char *options)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    auto_size_add_options(&t, &inv, &asked, (struct gpu_estimate){ peak_gib * 1024, load });
+    auto_size_add_options(
+        &t, &inv, &asked,
+        (struct gpu_estimate){ .peak_mib = peak_gib * 1024, .load_percent = load });
     assert_string_equal(t.buf, options);
 }
 
 static struct request rerun(uint32_t peak_gib)
 {
-    return auto_size_request(&inv, &asked, (struct gpu_estimate){ peak_gib * 1024, 10 }, true);
+    return auto_size_request(
+        &inv, &asked, (struct gpu_estimate){ .peak_mib = peak_gib * 1024, .load_percent = 10 },
+        true);
 }
 
 static void only_small_and_light_tasks_get_shares(void **state)
@@ -158,7 +162,8 @@ static void the_estimate_only_rises(void **state)
     const struct gpu *gpu = &add(gpu_model_rtx4090(), MODE_SHARED)->gpu;
     struct allocation whole = allocation_of_gpu(gpu), share = allocation_of_share(gpu, 7 * GIB);
     struct job_exit x = { .gpu_load_known = true, .gpu_load_percent = 25 };
-    struct gpu_estimate e = auto_size_after_success((struct gpu_estimate){ 0, 0 }, &whole, &x);
+    struct gpu_estimate e =
+        auto_size_after_success((struct gpu_estimate){ .peak_mib = 0 }, &whole, &x);
     assert_int_equal(e.load_percent, 0); /* it was never seen on the GPU */
     x.gpu_mem_peak_bytes = 5 * GIB;
     e = auto_size_after_success(e, &whole, &x);
@@ -169,6 +174,28 @@ static void the_estimate_only_rises(void **state)
     assert_int_equal(e.load_percent, 25);
     assert_int_equal(auto_size_after_success(e, &whole, &x).load_percent, 90);
     assert_int_equal(auto_size_after_shortage(e, &share, &x).peak_mib, 7 * 1024);
+}
+
+static bool shares_between(uint64_t first_mib, uint64_t last_mib)
+{
+    struct allocation whole = allocation_of_gpu(&inv.gpus[0].gpu);
+    struct job_exit x = { .gpu_mem_peak_bytes = first_mib << 20, .gpu_load_known = true };
+    struct gpu_estimate e = { .earlier_measured = true };
+    e = auto_size_after_success(e, &whole, &x);
+    assert_int_equal(auto_size_request(&inv, &asked, e, false).kind, REQUEST_GPUS);
+    x.gpu_mem_peak_bytes = last_mib << 20;
+    e = auto_size_after_success(e, &whole, &x);
+    e.later_measured = true;
+    return auto_size_request(&inv, &asked, e, false).kind == REQUEST_BY_SIZE;
+}
+
+static void tasks_share_only_between_peaks_within_the_margin(void **state)
+{
+    (void)state;
+    add(gpu_model_rtx4090(), MODE_SHARED);
+    assert_true(shares_between(5120, 5632) && shares_between(5632, 5120));
+    assert_false(shares_between(5120, 5633) || shares_between(5633, 5120));
+    assert_true(shares_between(512, 513));
 }
 
 static bool may_share(struct request a, struct request b)
@@ -210,6 +237,7 @@ int main(void)
         cmocka_unit_test_teardown(a_free_gpu_is_used_beside_a_larger_one_with_other_programs,
                                   reset),
         cmocka_unit_test_teardown(the_estimate_only_rises, reset),
+        cmocka_unit_test_teardown(tasks_share_only_between_peaks_within_the_margin, reset),
         cmocka_unit_test_teardown(users_are_kept_apart_unless_the_limit_is_enforced, reset),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
