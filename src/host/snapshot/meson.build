@@ -1,6 +1,7 @@
 snapshot = static_library('snapshot',
   'create.c',
   'damage.c',
+  'file_kind.c',
   'git_excludes.c',
   'linked_directories.c',
   'manifest.c',

@@ -1,7 +1,6 @@
 #include "host/snapshot/project_files.h"
 
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <libgen.h>
 #include <limits.h>
 #include <string.h>
@@ -14,35 +13,15 @@
 #include "base/strv.h"
 #include "base/subprocess.h"
 #include "base/text.h"
+#include "host/snapshot/file_kind.h"
 
 #define MIB (UINT64_C(1) << 20)
-
-/* JSON is also a format of results and data sets, so it counts only with a name for settings. */
-static const char *const source_patterns[] = {
-    "*.py",  "*.pyx", "*.ipynb", "*.sh",  "*.bash",    "*.sbatch",    "*.slurm",    "*.R",
-    "*.jl",  "*.lua", "*.m",     "*.c",   "*.cc",      "*.cpp",       "*.h",        "*.hpp",
-    "*.cu",  "*.cuh", "*.rs",    "*.go",  "*Makefile", "*.yaml",      "*.yml",      "*.toml",
-    "*.ini", "*.cfg", "*.conf",  "*.gin", "*.jsonnet", "*conf*.json", "*cfg*.json",
-};
 
 /* Hydra and Weights & Biases save their settings with the results of each run. */
 static const char *const not_sources[] = { ":(exclude,glob)**/.hydra/**",
                                            ":(exclude,glob)**/wandb/*run-*/**",
                                            ":(exclude,glob)**/multirun.yaml",
                                            ":(exclude,glob)**/hparams.yaml" };
-
-/* These keep a directory such as data/ or logs/ in git, or describe it. */
-static const char *const placeholder_patterns[] = { ".gitkeep",     ".keep",  ".gitignore",
-                                                    ".placeholder", "README", "README.md",
-                                                    "README.txt",   "*.dvc" };
-
-bool project_file_is_source(const char *path)
-{
-    for (size_t i = 0; i < ARRAY_LEN(source_patterns); i++)
-        if (fnmatch(source_patterns[i], path, 0) == 0)
-            return true;
-    return false;
-}
 
 /* A git hook's variables would name its repository in each submodule too. */
 static char **git_environment(void)
@@ -87,8 +66,7 @@ static int list_repository(const char *dir, struct text *paths, struct err *e)
     static const char *const others[] = { "git",      "ls-files",           "-z",
                                           "--others", "--exclude-standard", NULL };
     char **untracked = strv_copy((char *const *)others);
-    for (size_t i = 0; i < ARRAY_LEN(source_patterns); i++)
-        strv_add(&untracked, source_patterns[i]);
+    file_kind_add_patterns(&untracked);
     for (size_t i = 0; i < ARRAY_LEN(not_sources); i++)
         strv_add(&untracked, not_sources[i]);
     int r = run_git(dir, (char *const *)tracked, paths, e);
@@ -124,14 +102,6 @@ static void add_file(struct project_files *p, const char *path, const struct sta
     p->bytes += (uint64_t)st->st_size;
 }
 
-static bool is_placeholder(const char *path)
-{
-    for (size_t i = 0; i < ARRAY_LEN(placeholder_patterns); i++)
-        if (fnmatch(placeholder_patterns[i], file_base_name(path), FNM_CASEFOLD) == 0)
-            return true;
-    return false;
-}
-
 /*
  * A directory that has nothing else to copy becomes one link. A copy of data/ would have a link for
  * each entry, and os.walk and rglob would skip its subdirectories without an error.
@@ -162,7 +132,7 @@ static int add_repository(struct project_files *p, const char *dir, char ***repo
             continue;
         if (S_ISDIR(st.st_mode) && file_exists_under(path, "/.git"))
             strv_add(repositories, path);
-        else if (S_ISREG(st.st_mode) && is_placeholder(path))
+        else if (S_ISREG(st.st_mode) && file_is_placeholder(path))
             text_addn(&placeholders, path, strlen(path) + 1);
         else if (S_ISREG(st.st_mode) || is_inner_link(p, path))
             add_file(p, path, &st);

@@ -31,7 +31,4 @@ struct project_files {
 int project_files_list(const char *cwd, struct project_files *ret, struct err *e);
 void project_files_done(struct project_files *p);
 
-/* True if the name is that of a source or configuration file, such as train.py or base.yaml. */
-bool project_file_is_source(const char *path);
-
 #endif

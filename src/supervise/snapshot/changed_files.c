@@ -4,7 +4,8 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
-#include "host/snapshot/project_files.h"
+#include "host/snapshot/file_kind.h"
+#include "host/snapshot/manifest.h"
 
 #define NAMES_MAX 5
 #define SEPARATORS " \t\n=;&|'\"" /* as in --config=a.yaml, and in the command of sh -c */
@@ -36,10 +37,10 @@ static char **find_changed(const struct jobdir_spec *s)
         add_changed(s, program, &names);
     for (char *const *arg = s->job.argv + (s->job.script != NULL); *arg; arg++) {
         auto_free char *words = text_dup(*arg);
-        if (project_file_is_source(*arg))
+        if (file_kind_of(*arg) != FILE_DATA)
             add_changed(s, *arg, &names);
         for (char *rest = words, *word; (word = strsep(&rest, SEPARATORS));)
-            if (project_file_is_source(word))
+            if (file_kind_of(word) != FILE_DATA)
                 add_changed(s, word, &names);
     }
     return names;

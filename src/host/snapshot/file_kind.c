@@ -1,0 +1,59 @@
+#include "host/snapshot/file_kind.h"
+
+#include <fnmatch.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/macros.h"
+#include "base/strv.h"
+
+/* JSON is also a format of results and data sets, so it counts only with a name for settings. */
+static const char *const *const patterns_of[] = {
+    [FILE_SCRIPT] = (const char *const[]){ "*.py", "*.sh", "*.bash", "*.sbatch", "*.slurm", NULL },
+    [FILE_SETTINGS] =
+        (const char *const[]){ "*.yaml", "*.yml", "*.toml", "*.ini", "*.cfg", "*.conf", "*.gin",
+                               "*.jsonnet", "*conf*.json", "*cfg*.json", NULL },
+    [FILE_NOTEBOOK] = (const char *const[]){ "*.ipynb", NULL },
+    [FILE_OTHER_CODE] =
+        (const char *const[]){ "*.pyx", "*.R", "*.jl", "*.lua", "*.m", "*.c", "*.cc", "*.cpp",
+                               "*.h", "*.hpp", "*.cu", "*.cuh", "*.rs", "*.go", "*Makefile", NULL },
+};
+
+static const char *const placeholder_patterns[] = { ".gitkeep",     ".keep",  ".gitignore",
+                                                    ".placeholder", "README", "README.md",
+                                                    "README.txt",   "*.dvc" };
+
+/* A project may have many thousands of logs, and fnmatch alone is slow. */
+static bool matches(const char *pattern, const char *path)
+{
+    return strstr(path, strrchr(pattern, '*') + 1) && fnmatch(pattern, path, 0) == 0;
+}
+
+enum file_kind file_kind_of(const char *path)
+{
+    for (enum file_kind kind = FILE_SCRIPT; kind < ARRAY_LEN(patterns_of); kind++)
+        for (const char *const *pattern = patterns_of[kind]; *pattern; pattern++)
+            if (matches(*pattern, path))
+                return kind;
+    return FILE_DATA;
+}
+
+bool file_kind_is_freezable(enum file_kind kind)
+{
+    return kind == FILE_SCRIPT || kind == FILE_SETTINGS;
+}
+
+void file_kind_add_patterns(char ***patterns)
+{
+    for (enum file_kind kind = FILE_SCRIPT; kind < ARRAY_LEN(patterns_of); kind++)
+        for (const char *const *pattern = patterns_of[kind]; *pattern; pattern++)
+            strv_add(patterns, *pattern);
+}
+
+bool file_is_placeholder(const char *path)
+{
+    for (size_t i = 0; i < ARRAY_LEN(placeholder_patterns); i++)
+        if (fnmatch(placeholder_patterns[i], file_base_name(path), FNM_CASEFOLD) == 0)
+            return true;
+    return false;
+}

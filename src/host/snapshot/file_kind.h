@@ -1,0 +1,29 @@
+/*
+ * file_kind.h - tells a project's source files from its data, by their names. No I/O.
+ *
+ *     file_kind_of("conf/base.yaml")  ->  FILE_SETTINGS
+ */
+#ifndef DIVVY_HOST_SNAPSHOT_FILE_KIND_H
+#define DIVVY_HOST_SNAPSHOT_FILE_KIND_H
+
+#include <stdbool.h>
+
+enum file_kind {
+    FILE_DATA,   /* anything that is not source */
+    FILE_SCRIPT, /* Python and shell */
+    FILE_SETTINGS,
+    FILE_NOTEBOOK,
+    FILE_OTHER_CODE,
+};
+
+/* Directories count, as in configs/a.json, so pass the path below the project. */
+enum file_kind file_kind_of(const char *path);
+/* True for the kinds that --freeze copies. */
+bool file_kind_is_freezable(enum file_kind kind);
+/* Appends the patterns of all source files to a string vector. */
+void file_kind_add_patterns(char ***patterns);
+
+/* True for a file that keeps a directory such as data/ in git, or describes it. */
+bool file_is_placeholder(const char *path);
+
+#endif
