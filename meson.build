@@ -86,6 +86,7 @@ if kubernetes_found
   subdir('plugins/kubernetes')
 endif
 subdir('plugins/cuda')
+subdir('plugins/freeze')
 subdir('plugins/slurm')
 if pam_dep.found()
   subdir('dist/pam')

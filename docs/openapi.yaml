@@ -2179,9 +2179,11 @@ components:
           type: object
           description: >-
             Replace one snapshot's directory by another's, which has a path of the same length, in
-            the command, the directories and the environment
-          required: [from, to]
+            the command, the directories and the environment. With `freeze`, set the job's field `freeze` to `to` instead;
+            `from` is then optional, and selects the restored dependents that follow
+          required: [to]
           properties:
+            freeze: {type: boolean}
             from: {type: string}
             to: {type: string}
     JobSpec:
@@ -2314,6 +2316,7 @@ components:
           type: string
           nullable: true
           description: The file for standard error. Null selects `output`
+        freeze: {type: string, nullable: true, description: The snapshot that `divvy submit --freeze` has created for the job}
         submit_dir: {type: string, nullable: true, description: The submission directory. Null means `cwd`}
         srun_tasks:
           type: integer
@@ -2652,6 +2655,7 @@ components:
         recall_signal: {type: string, description: "As submitted. Present only if the job has one, and not in lists of the queue"}
         share_ceiling_bytes: {type: integer, description: "The total that the share may use at present, at most `gpu_mem_max_bytes`. Present only while a share may borrow"}
         output: {type: string, nullable: true, description: Visible only to the owner and operators}
+        freeze: {type: string, description: "The snapshot of a job with `--freeze`. Visible only to the owner and operators"}
         error_output: {type: string, nullable: true, description: "The file for standard error, if it differs from `output`. Visible only to the owner and operators"}
         outputs: {type: array, items: {type: string, nullable: true}, description: Visible only to the owner and operators}
         cwd: {type: string, nullable: true, description: Visible only to the owner and operators}

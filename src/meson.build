@@ -94,3 +94,7 @@ custom_target('slurm-directory', input: [srun_program, slurm_commands], output: 
 # BUILD/src/shim has the CUDA shim's libraries, as LIBDIR/divvy/shim does.
 custom_target('shim-directory', output: 'shim', build_by_default: true,
   command: ['ln', '-sfn', '../plugins/cuda', '@OUTPUT@'])
+
+# Likewise for the library of --freeze.
+custom_target('freeze-directory', output: 'freeze', build_by_default: true,
+  command: ['ln', '-sfn', '../plugins/freeze', '@OUTPUT@'])

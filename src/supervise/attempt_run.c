@@ -18,6 +18,7 @@
 #include "supervise/output_file.h"
 #include "supervise/prolog_epilog.h"
 #include "supervise/shm_cleanup.h"
+#include "supervise/snapshot/frozen_job.h"
 #include "supervise/snapshot/snapshot_keeper.h"
 #include "supervise/start_check.h"
 
@@ -135,6 +136,8 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
         r = open_session(a, e);
     if (r == 0)
         r = snapshot_keeper_start(s, &a->later, e);
+    if (r == 0)
+        r = frozen_job_start(a, e);
     if (r == 0 && s->claim_output)
         a->started.output_number = output_claim(s, &s->job.output, &a->session);
     if (r == 0 && s->claim_error)
@@ -208,6 +211,7 @@ static int finish(struct attempt *a, bool ran, struct err *e)
     struct jobdir_exit x = { .tasks = NULL };
     fill_exit(a, &x);
     snapshot_keeper_finish(a->spec);
+    frozen_job_finish(a);
     KILLPOINT(SUPERVISE_OVER);
     if (ran && a->failure_kind != EXIT_LOST)
         container_remove(a->spec, &a->tree);

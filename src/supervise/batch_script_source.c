@@ -14,6 +14,8 @@
 #include "base/macros.h"
 #include "base/parse/shell_quote.h"
 #include "base/strv.h"
+#include "host/snapshot/freeze/frozen.h"
+#include "host/snapshot/freeze/table.h"
 
 #define BLANK " \t"
 #define SHEBANG_MAX 255     /* the kernel's limit for a "#!" line */
@@ -112,6 +114,23 @@ static bool file_equals(const char *path, const char *text)
     return true;
 }
 
+static bool names_reader_of_copies(const char *text)
+{
+    auto_free char *line = text_fmt("%.*s", (int)strcspn(text + 2, "\n"), text + 2);
+    for (char *rest = line, *word; (word = strsep(&rest, BLANK));)
+        if (freeze_is_reader(file_base_name(word)) || text_same(file_base_name(word), "sh"))
+            return true;
+    return false;
+}
+
+/* With --freeze, the interpreter gets the snapshot's copy when it opens the path. */
+static bool path_gives_script(const struct job_spec *job, const char *path)
+{
+    auto_free char *copy =
+        names_reader_of_copies(job->script) ? frozen_copy_of(job->freeze, path) : NULL;
+    return file_equals(copy ? copy : path, job->script);
+}
+
 char **script_file_argv(const struct job_spec *job, char **ret_warning)
 {
     auto_free char *program = NULL;
@@ -121,7 +140,7 @@ char **script_file_argv(const struct job_spec *job, char **ret_warning)
     if (needs == SCRIPT_NEEDS_NO_PATH || !parse_shebang(job->script, &program, &argument))
         return NULL;
     auto_free char *path = script_path(job);
-    if (!file_equals(path, job->script)) {
+    if (!path_gives_script(job, path)) {
         if (needs == SCRIPT_NEEDS_DIR)
             *ret_warning =
                 text_fmt("%s was changed or removed after it was submitted. Running the submitted "

@@ -32,6 +32,7 @@
 #include "supervise/container/docker.h"
 #include "supervise/batch_script_source.h"
 #include "supervise/snapshot/changed_files.h"
+#include "supervise/snapshot/frozen_job.h"
 #include "supervise/mps/private_shm.h"
 #include "supervise/shim_injection.h"
 
@@ -556,6 +557,7 @@ void child_run(struct child *c)
     if (byte == CHILD_GO_TERMINAL)
         (void)ioctl(0, TIOCSCTTY, 0); /* on failure only Ctrl-C is lost */
     note_changed_files(c);
+    frozen_job_add_environment(&c->env);
     run_program(c);
 }
 

@@ -556,6 +556,8 @@ static void rows_private(struct table *t, const struct job_view *v)
     if (job_name_add_params(&command, v))
         row(t, "params", command.buf + 1);
     row(t, "directory", v->cwd);
+    if (v->freeze)
+        row(t, "snapshot", v->freeze);
     rows_file(t, v, "output", v->output);
     rows_file(t, v, "errors", v->error);
 }

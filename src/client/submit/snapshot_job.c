@@ -180,10 +180,12 @@ static void print_location(const struct job_snapshot *s)
     auto_free char *script = text_fmt("%s/remove", s->dir);
     auto_free char *quoted = shell_quoted(script);
     auto_free char *large = text_dup(s->project.first_large);
-    subcommand_note(
-        "the snapshot has %zu file%s, and results go to the project; to remove it after "
-        "its jobs: sh %s",
-        s->project.count, s->project.count == 1 ? "" : "s", quoted);
+    subcommand_note("the snapshot has %zu file%s%s; to remove it after "
+                    "its jobs: sh %s",
+                    s->project.count, s->project.count == 1 ? "" : "s",
+                    s->project.freezes ? " (Python, shell and configuration)"
+                                       : ", and results go to the project",
+                    quoted);
     if (!large)
         return;
     text_make_printable(large);
@@ -202,16 +204,15 @@ static void print_deprecation(const struct job_snapshot *s)
                     "cp -r, tar, find and rmtree treat differently; use --freeze instead");
 }
 
-/* Records which queue the script that removes the snapshot must ask about this job. */
-static int record_server(const struct job_snapshot *s, struct err *e)
+int job_snapshot_record_server(const char *dir, struct err *e)
 {
     const char *server = id_prefix_server();
     auto_free char *path =
-        server ? text_fmt("%s/servers/%s", s->dir, server) : text_fmt("%s/local", s->dir);
+        server ? text_fmt("%s/servers/%s", dir, server) : text_fmt("%s/local", dir);
     return file_mkdirs(path, 0700, e);
 }
 
-static int create(struct job_snapshot *s, const char *cwd, struct err *e)
+int job_snapshot_create(struct job_snapshot *s, const char *cwd, struct err *e)
 {
     int r = -EAGAIN;
     for (int i = 0; r == -EAGAIN && i < COPY_TRIES; i++) {
@@ -220,12 +221,13 @@ static int create(struct job_snapshot *s, const char *cwd, struct err *e)
         if (r == 0)
             r = snapshot_create(&s->project, &s->dir, e);
     }
-    if (r >= 0 && record_server(s, e) < 0)
+    if (r >= 0 && job_snapshot_record_server(s->dir, e) < 0)
         return e->code;
     if (r < 0)
-        return err_wrap(e, r, "--snapshot");
+        return err_wrap(e, r, s->project.freezes ? "--freeze" : "--snapshot");
     print_location(s);
-    print_deprecation(s);
+    if (!s->project.freezes)
+        print_deprecation(s);
     return 0;
 }
 
@@ -250,13 +252,14 @@ int job_snapshot_apply(const struct session *session, struct job_snapshot *s, st
                        "data would be missing");
     if (enclosing) /* a job in a snapshot submits another */
         return 0;
-    int r = s->dir ? 0 : create(s, spec->cwd, e);
+    int r = s->dir ? 0 : job_snapshot_create(s, spec->cwd, e);
     if (r < 0)
         return r;
     auto_free char *cwd = copy_of(s, spec->cwd);
     if (!cwd)
         return err_set(e, -EINVAL, "--snapshot: %.200s has none of the files of the project %.200s",
                        spec->cwd, s->project.root);
+    free((char *)take_ptr(spec->freeze)); /* inherited */
     redirect_python(s, spec);
     redirect_search_path(s, &spec->env, "PATH");
     redirect_arguments(s, spec->argv);
@@ -280,31 +283,45 @@ int job_snapshot_renew(struct job_snapshot *s, const char *cwd, json_t *change, 
     auto_free char *project = text_dup(old);
     auto_free char *dir =
         text_fmt("%s%s", dirname(dirname(project)), name[0] ? strchrnul(name + 1, '/') : "");
-    int r = create(s, dir, e);
+    int r = job_snapshot_create(s, dir, e);
     if (r == 0)
         json_put(change, "snapshot", json_pack("{ssss}", "from", old, "to", s->dir));
     return r;
 }
 
-int job_snapshot_check_kept(const char *cwd, struct err *e)
+static char *snapshot_of_job(const struct job_command *job)
 {
-    auto_free char *dir = snapshot_of_path(cwd);
+    return job->freeze ? text_dup(job->freeze) : snapshot_of_path(job->cwd);
+}
+
+static const char *option_of_job(const struct job_command *job)
+{
+    return job->freeze ? "--freeze" : "--snapshot";
+}
+
+int job_snapshot_check_kept(const struct job_command *job, struct err *e)
+{
+    auto_free char *dir = snapshot_of_job(job);
     if (!dir || access(dir, F_OK) == 0 || errno != ENOENT)
         return 0;
     return err_set(e, -ENOENT,
-                   "the job's snapshot %.200s no longer exists; add --snapshot to run the "
+                   "the job's snapshot %.200s no longer exists; add %s to run the "
                    "project's files as they are now",
-                   dir);
+                   dir, option_of_job(job));
 }
 
-void job_snapshot_note_copy(const struct job_snapshot *s, const char *cwd)
+void job_snapshot_note_copy(const struct job_snapshot *s, const struct job_command *job)
 {
-    auto_free char *old = cwd ? snapshot_of_path(cwd) : NULL;
-    if (old && s->dir)
+    auto_free char *old = snapshot_of_job(job);
+    if (old && s->dir && job->script)
+        subcommand_note("the copy runs the project's files as they are now, but the batch script "
+                        "as it was first submitted");
+    else if (old && s->dir)
         subcommand_note("the copy runs the project's files as they are now");
     else if (old)
         subcommand_note("the copy runs the files of the job's snapshot, without later edits; with "
-                        "--snapshot, a copy runs them as they are now");
+                        "%s, a copy runs them as they are now",
+                        option_of_job(job));
 }
 
 void job_snapshot_done(struct job_snapshot *s)

@@ -17,7 +17,7 @@
 struct job_snapshot {
     char *dir; /* NULL: not created yet */
     struct project_files project;
-    bool warned; /* of a path into the working copy */
+    bool warned; /* of a file that later edits can still change */
 };
 
 /* Says on standard error where a new snapshot is. Errors begin with "--snapshot". */
@@ -28,10 +28,17 @@ int job_snapshot_apply(const struct session *session, struct job_snapshot *s, st
  * project, and adds the key "snapshot" to `change`.
  */
 int job_snapshot_renew(struct job_snapshot *s, const char *cwd, json_t *change, struct err *e);
-/* Fails if `cwd`, which may be NULL, is in a snapshot that was removed. */
-int job_snapshot_check_kept(const char *cwd, struct err *e);
-/* Says on standard error which files that copy runs, if the job has a snapshot. */
-void job_snapshot_note_copy(const struct job_snapshot *s, const char *cwd);
+
+/* The rest also serves --freeze (freeze_job.h). */
+
+/* Copies the project that contains `cwd`, sets s->dir, and says on standard error where that is. */
+int job_snapshot_create(struct job_snapshot *s, const char *cwd, struct err *e);
+/* Records which queue the script that removes the snapshot `dir` must ask about a new job. */
+int job_snapshot_record_server(const char *dir, struct err *e);
+/* Fails if the job had a snapshot that was removed. */
+int job_snapshot_check_kept(const struct job_command *job, struct err *e);
+/* Says on standard error which files the job's copy runs, if the job has a snapshot. */
+void job_snapshot_note_copy(const struct job_snapshot *s, const struct job_command *job);
 /* The files stay. */
 void job_snapshot_done(struct job_snapshot *s);
 

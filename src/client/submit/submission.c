@@ -18,6 +18,7 @@
 #include "client/command/cluster.h"
 #include "client/command/foreign_option_hint.h"
 #include "client/submit/launcher_warnings.h"
+#include "client/submit/freeze_job.h"
 #include "client/submit/gpu_fraction.h"
 #include "client/submit/output_warnings.h"
 #include "client/submit/param_warnings.h"
@@ -93,7 +94,8 @@ static int read_script(char *const *command, const char *before, char **ret_text
                        struct err *e)
 {
     const char *path = command[0];
-    int r = text_file_read(AT_FDCWD, path, SCRIPT_MAX, ret_text, ret_len, e);
+    auto_free char *source = job_freeze_script_path(path);
+    int r = text_file_read(AT_FDCWD, source, SCRIPT_MAX, ret_text, ret_len, e);
     bool binary = r >= 0 && memchr(*ret_text, '\0', *ret_len);
     auto_free char *line = binary || r == -EFBIG ? line_for_program(command, before) : NULL;
     if (r == -EFBIG)
@@ -384,6 +386,8 @@ static int make_spec(const struct session *session, const struct submission *s, 
                         left_out);
     r = slurm ? adapt_to_slurm(&s->options, ret, e) : refuse_cluster_options(s, e);
     if (r == 0)
+        r = job_freeze_inherit(session, ret, e);
+    if (r == 0)
         r = path_check_job(&s->options, ret, e);
     if (r == 0 && !s->quiet)
         launcher_warnings_print(ret);
@@ -605,6 +609,16 @@ int submission_spec(const struct session *session, struct submission *s, bool ma
     warn_of_variable(session, s, ret);
     keep_shared_output(ret);
     return STATUS_OK;
+}
+
+int submission_add_snapshot(const struct session *session, const struct submission *s,
+                            struct job_spec *spec, struct err *e)
+{
+    if (!s->snapshot)
+        return 0;
+    if (s->snapshot->project.freezes)
+        return job_freeze_apply(session, s->snapshot, spec, e);
+    return job_snapshot_apply(session, s->snapshot, spec, e);
 }
 
 int submission_send(const struct session *session, struct client *c, const struct job_spec *spec,

@@ -15,7 +15,7 @@ struct submission {
     char **command; /* points into `words`, NULL-terminated; NULL: not given */
     bool quoted;    /* `command` followed "--", so it is not a script */
     bool quiet;     /* suppress warnings, such as those about dropped variables */
-    struct job_snapshot *snapshot; /* for the caller to apply; NULL: no --snapshot */
+    struct job_snapshot *snapshot; /* see submission_add_snapshot; NULL: neither option */
     /* For lines of a batch file: */
     char **line;       /* its words, into which `command` points */
     bool follows_jobs; /* not the first job */
@@ -45,6 +45,10 @@ int submission_spec(const struct session *session, struct submission *s, bool ma
  */
 int submission_make(const struct session *session, const struct submission *s, struct job_spec *ret,
                     struct err *e);
+
+/* Applies --freeze or --snapshot, if one was given. The first call copies the project's files. */
+int submission_add_snapshot(const struct session *session, const struct submission *s,
+                            struct job_spec *spec, struct err *e);
 
 /*
  * Submits the job and prints divvyd's notice. On failure, prints the error and returns the exit

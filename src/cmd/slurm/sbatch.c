@@ -11,6 +11,7 @@
 #include "client/render/job_status_message.h"
 #include "slurm/options/sbatch_translate.h"
 #include "client/rpc/single_request.h"
+#include "client/submit/freeze_job.h"
 #include "client/submit/submission.h"
 #include "cmd/slurm/command.h"
 #include "core/job/job_array.h"
@@ -112,7 +113,8 @@ static char *read_script(const struct call *c, const char *path)
     size_t len = 0;
     if (c->wrap)
         return text_fmt("#!/bin/sh\n# This script was created by sbatch --wrap.\n\n%s\n", c->wrap);
-    int r = text_file_read(AT_FDCWD, path ? path : "/dev/stdin", SCRIPT_MAX, &text, &len, NULL);
+    auto_free char *source = path ? job_freeze_script_path(path) : NULL;
+    int r = text_file_read(AT_FDCWD, source ? source : "/dev/stdin", SCRIPT_MAX, &text, &len, NULL);
     if (r == -EFBIG)
         (void)command_fail("%.200s is larger than 256 KiB; submit a short script that calls it",
                            path ? path : "the script");

@@ -280,6 +280,15 @@ static int check_utf8(const struct job_spec *s, struct err *e)
     return 0;
 }
 
+static int check_freeze(const struct job_spec *s, struct err *e)
+{
+    if (!s->freeze)
+        return 0;
+    if (s->freeze[0] != '/' || !text_is_utf8(s->freeze))
+        return err_set(e, -EINVAL, "--freeze: the snapshot's path must be absolute and UTF-8");
+    return s->container.image ? err_set(e, -EINVAL, JOB_FREEZE_IN_CONTAINER) : 0;
+}
+
 static int check_notify_command(const char *command, const char *option, struct err *e)
 {
     if (!command)
@@ -361,6 +370,8 @@ int job_spec_check(const struct job_spec *s, struct err *e)
         r = recall_signal_check(s->recall_signal, "--recall-signal", e);
     if (r == 0)
         r = check_start_conditions(s, e);
+    if (r == 0)
+        r = check_freeze(s, e);
     if (r == 0)
         r = job_container_check(&s->container, e);
     if (r == 0)

@@ -286,7 +286,11 @@ struct job_command {
     const char *output; /* file for stdout and stderr; NULL for an attached job */
     const char *error;  /* separate file for stderr, or NULL */
     const char *script; /* text of a submitted script, or NULL */
+    const char *freeze; /* the snapshot of --freeze, absolute; NULL: none */
 };
+
+#define JOB_FREEZE_IN_CONTAINER                                                                    \
+    "--freeze does not work with --container; submit from a git worktree instead"
 
 #define JOB_COMMAND                                                                                \
     union {                                                                                        \

@@ -56,11 +56,17 @@ int rerun_move_snapshot(json_t *move, struct job_spec *s, struct err *e)
 {
     struct fields f;
     fields_open(&f, move, "snapshot", e);
-    const char *from = fields_text(&f, "from", FIELD_REQUIRED, PATH_MAX);
+    bool freeze = fields_bool(&f, "freeze", false);
+    const char *from = fields_text(&f, "from", freeze ? FIELD_OPTIONAL : FIELD_REQUIRED, PATH_MAX);
     const char *to = fields_text(&f, "to", FIELD_REQUIRED, PATH_MAX);
     int r = fields_close(&f, FIELDS_STRICT);
     if (r < 0)
         return r;
+    if (freeze) {
+        free((char *)s->freeze);
+        s->freeze = text_dup(to);
+        return 0;
+    }
     if (from[0] != '/' || strlen(from) != strlen(to))
         return err_set(e, -EINVAL, "snapshot: from and to must be absolute paths of equal length");
     overwrite((char *)s->cwd, from, to);
@@ -310,7 +316,7 @@ static bool first_ran_in(struct daemon *d, uint64_t id, const char *directory)
     AUTO(job_spec) struct job_spec first = { .name = NULL };
     if (store_job_spec(d->store, origin_of(d, id), &first, NULL) != 0)
         return false;
-    return text_starts(first.cwd, directory);
+    return text_same(first.freeze, directory) || text_starts(first.cwd, directory);
 }
 
 /* A job that first shared the old snapshot follows, even if an earlier rerun has given it another. */
@@ -318,7 +324,12 @@ static int move_dependent(struct daemon *d, json_t *move, struct job_spec *s, st
 {
     auto_json json_t *own = json_copy(move);
     const char *from = json_get_text(move, "from");
-    if (from && first_ran_in(d, s->copy_of, from)) {
+    bool first_shared = from && first_ran_in(d, s->copy_of, from);
+    if (json_is_true(json_object_get(move, "freeze"))) {
+        bool follows = first_shared || (from && text_same(s->freeze, from));
+        return follows ? rerun_move_snapshot(move, s, e) : 0;
+    }
+    if (first_shared) {
         auto_free char *current = text_fmt("%.*s", (int)strlen(from), s->cwd);
         json_put_text(own, "from", current);
     }

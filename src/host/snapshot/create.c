@@ -4,48 +4,21 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/hash.h"
 #include "base/text.h"
+#include "host/snapshot/freeze/frozen.h"
+#include "host/snapshot/freeze/table.h"
+#include "host/snapshot/remove_script.h"
 
 #define ID_BITS 40
+#define SECOND_NS 1000000000
+#define CLOCK_POLL_NS 20000000
+#define CLOCK_POLLS_MAX 110 /* some file systems count in steps of two seconds */
 #define SAME_ID_MAX 100 /* snapshots of the same files, of which jobs have changed all but one */
-
-/* Whatever a job has written has a later change time than the manifest, which is written last. */
-static const char remove_script[] =
-    "#!/bin/sh\n"
-    "# Removes this snapshot, unless a job needs it or it still holds results.\n"
-    "cd -P \"$(dirname \"$0\")\" && [ -f manifest ] || exit 1\n"
-    "refuse() { printf '%s is kept: %s\\n' \"$PWD\" \"$1\" >&2; exit 1; }\n"
-    "exec 9>>in-use\n"
-    "flock -n 9 || refuse 'a job is running in it'\n"
-    "queue=$(divvy queue --mine --json) || [ ! -d local ] ||\n" /* --host needs no local queue */
-    "    refuse 'the queue cannot be read, and a job in it may need the snapshot'\n"
-    "if printf %s \"$queue\" | grep -oE '\"id\": ?[0-9]+' | grep -oE '[0-9]+' |\n"
-    "    xargs -r divvy show --json | grep -qF \"/${PWD##*/}/tree\"; then\n"
-    "    refuse 'a job in the queue needs it'\n"
-    "fi\n"
-    "for server in servers/*; do\n"
-    "    [ -d \"$server\" ] || continue\n"
-    "    set -- --host \"${server#*/}\" --json\n"
-    "    jobs=$(divvy \"$@\" queue --mine) || refuse \"$2 does not say whether a job needs it\"\n"
-    "    if printf %s \"$jobs\" | grep -oE '\"id\": ?[0-9]+' | grep -oE '[0-9]+' |\n"
-    "        xargs -r divvy \"$@\" show | grep -qF \"/${PWD##*/}/tree\"; then\n"
-    "        refuse \"a job on $2 needs it\"\n"
-    "    fi\n"
-    "done\n"
-    "[ ! -e since ] || refuse \"it may hold results; the next job in it moves them to the "
-    "project:\n"
-    "divvy run --chdir '$PWD/tree' -- true\"\n"
-    "results=$(find . -name __pycache__ -prune -o -path ./replaced -prune -o \\\n"
-    "    -type f -cnewer manifest \\\n"
-    "    ! -path ./in-use ! -path ./busy ! -path ./manifest -print) || refuse 'it cannot be read'\n"
-    "[ -z \"$results\" ] || refuse \"move these results out of it first:\n"
-    "$results\"\n"
-    "exec 9>&-\n"
-    "rm -rf \"$PWD\"\n";
 
 /* Returns the contents of a file or the target of a link, as they were listed. Caller frees. */
 static int read_original(const struct project_files *p, const struct manifest_entry *entry,
@@ -89,6 +62,10 @@ static int hash_files(const struct project_files *p, uint64_t *ret, struct err *
         hash = hash_add(hash, &st.st_mode, sizeof st.st_mode);
         hash = hash_add(hash, data, (size_t)entry->size);
     }
+    for (size_t i = 0; i < p->watched.count; i++) {
+        const struct manifest_entry *entry = p->watched.entries[i];
+        hash = hash_add(hash, entry, sizeof *entry + strlen(entry->path) + 1);
+    }
     *ret = hash;
     return 0;
 }
@@ -124,6 +101,8 @@ static int copy_entry(const struct project_files *p, const struct manifest_entry
         r = write_file(copy, data, (size_t)entry->size, st.st_mode, e);
     else if (symlink(data, copy) < 0)
         r = err_sys(e, "cannot create %.200s", copy);
+    if (r == 0 && p->freezes) /* programs see this mode; some file systems have none */
+        (void)chmod(copy, st.st_mode & ACCESSPERMS);
     const struct timespec times[] = { st.st_atim, st.st_mtim };
     if (r == 0 && utimensat(AT_FDCWD, copy, times, AT_SYMLINK_NOFOLLOW) < 0)
         return err_sys(e, "cannot set the time of %.200s", copy);
@@ -154,6 +133,7 @@ static int flush_copies(const struct project_files *p, const char *dir, struct e
 
 static int fill(const struct project_files *p, const char *dir, struct err *e)
 {
+    auto_free char *remove_script = snapshot_remove_script(p->freezes);
     auto_free char *script = text_fmt("%s/remove", dir);
     auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || mkdirat(fd, "tree", ACCESSPERMS) < 0)
@@ -163,7 +143,11 @@ static int fill(const struct project_files *p, const char *dir, struct err *e)
         r = copy_entry(p, p->files.entries[i], dir, e);
     if (r == 0)
         r = flush_copies(p, dir, e);
-    return r < 0 ? r : manifest_write(fd, &p->files, e);
+    if (r == 0 && p->freezes)
+        r = frozen_write_checksum(dir, &p->files, e);
+    if (r == 0 && p->freezes)
+        r = manifest_write(fd, FROZEN_WATCHED_LIST, &p->watched, e);
+    return r < 0 ? r : manifest_write(fd, MANIFEST_NAME, &p->files, e);
 }
 
 /* Returns 0 also if another submission has created `dir` meanwhile. */
@@ -179,11 +163,21 @@ static int build(const struct project_files *p, const char *dir, struct err *e)
     return r;
 }
 
+static bool is_wholly_frozen(const char *dir)
+{
+    AUTO(frozen_snapshot) struct frozen_snapshot s = { .dir = NULL };
+    if (file_exists_under(dir, "/" FREEZE_WRITTEN))
+        return false;
+    return frozen_snapshot_read(dir, &s, NULL) == 0 && frozen_snapshot_verify(&s, NULL) == 0;
+}
+
 static bool is_usable(const struct project_files *p, const char *dir)
 {
     struct stat st;
     if (lstat(dir, &st) < 0 || st.st_uid != geteuid() || !file_exists_under(dir, "/manifest"))
         return false;
+    if (p->freezes)
+        return is_wholly_frozen(dir);
     for (size_t i = 0; i < p->files.count; i++) {
         auto_free char *copy = text_fmt("%s/tree/%s", dir, p->files.entries[i]->path);
         if (lstat(copy, &st) < 0 || !manifest_matches(p->files.entries[i], &st))
@@ -208,6 +202,31 @@ static int make_snapshots_directory(const char *path, struct err *e)
     return 0;
 }
 
+/* The time is the file system's, since a file server has its own clock. */
+static bool has_python_of_this_second(const struct project_files *p, const char *dir)
+{
+    struct stat now;
+    if (utimensat(AT_FDCWD, dir, NULL, 0) < 0 || stat(dir, &now) < 0)
+        return false;
+    for (size_t i = 0; i < p->files.count; i++) {
+        const struct manifest_entry *entry = p->files.entries[i];
+        if (entry->mtime_ns / SECOND_NS == now.st_mtime &&
+            text_same(strrchr(entry->path, '.'), ".py"))
+            return true;
+    }
+    return false;
+}
+
+/*
+ * All frozen jobs share the project's .pyc files, which know their source by its size and whole
+ * seconds. The next edit must therefore fall into another second.
+ */
+static void await_next_second(const struct project_files *p, const char *dir)
+{
+    for (int i = 0; i < CLOCK_POLLS_MAX && has_python_of_this_second(p, dir); i++)
+        (void)nanosleep(&(struct timespec){ .tv_nsec = CLOCK_POLL_NS }, NULL); /* may end early */
+}
+
 int snapshot_create(const struct project_files *p, char **ret_dir, struct err *e)
 {
     auto_free char *all = text_fmt("%s/" SNAPSHOT_DIRECTORY, p->root);
@@ -228,6 +247,8 @@ int snapshot_create(const struct project_files *p, char **ret_dir, struct err *e
         r = exists ? 0 : build(p, dir, e);
         if (r == 0)
             r = flush(all, ".", e);
+        if (r == 0 && p->freezes)
+            await_next_second(p, dir);
         if (r == 0)
             *ret_dir = take_ptr(dir);
         return r;

@@ -12,7 +12,7 @@
 
 /*
  * Stores the snapshot's path in *ret_dir; caller frees. -EAGAIN: a file changed since it was listed.
- * A failure leaves no partial copy.
+ * A failure leaves no partial copy. For --freeze, it may wait for a second.
  */
 int snapshot_create(const struct project_files *p, char **ret_dir, struct err *e);
 

@@ -64,11 +64,11 @@ bool manifest_matches(const struct manifest_entry *entry, const struct stat *st)
     return entry->size == st->st_size && entry->mtime_ns == manifest_time_ns(st->st_mtim);
 }
 
-int manifest_read(int dir, struct manifest *ret, struct err *e)
+int manifest_read(int dir, const char *name, struct manifest *ret, struct err *e)
 {
     auto_free char *data = NULL;
     size_t len = 0;
-    int r = file_read(dir, "manifest", MANIFEST_BYTES_MAX, &data, &len, e);
+    int r = file_read(dir, name, MANIFEST_BYTES_MAX, &data, &len, e);
     if (r < 0)
         return r;
     for (char *p = data; p < data + len; p += strlen(p) + 1) {
@@ -81,7 +81,7 @@ int manifest_read(int dir, struct manifest *ret, struct err *e)
     return 0;
 }
 
-int manifest_write(int dir, const struct manifest *m, struct err *e)
+int manifest_write(int dir, const char *name, const struct manifest *m, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
     for (size_t i = 0; i < m->count; i++) {
@@ -89,7 +89,7 @@ int manifest_write(int dir, const struct manifest *m, struct err *e)
         text_addf(&t, "%" PRId64 " %" PRId64 " %s", entry->size, entry->mtime_ns, entry->path);
         text_addn(&t, "", 1);
     }
-    return file_replace(dir, "manifest", t.buf, t.len, 0600, e);
+    return file_replace(dir, name, t.buf, t.len, 0600, e);
 }
 
 void manifest_done(struct manifest *m)

@@ -1,7 +1,8 @@
 /*
  * manifest.h - the layout of a snapshot, and its list of copied files.
  *
- * A snapshot of the git project /home/a/net is the directory /home/a/net/.divvy-snapshots/ID:
+ * A snapshot of the git project /home/a/net is the directory /home/a/net/.divvy-snapshots/ID. For
+ * --freeze, see freeze/table.h. For --snapshot, it has:
  *
  *     tree/       stands for /home/a, so that ../data works
  *     tree/net/   the copied files; results.h adds links to everything else
@@ -29,6 +30,7 @@
 
 #define SNAPSHOT_DIRECTORY ".divvy-snapshots"
 #define SNAPSHOT_FILES_MAX 50000u
+#define MANIFEST_NAME "manifest"
 #define MANIFEST_DIRECTORY (-1) /* as a size */
 
 struct manifest_entry {
@@ -55,8 +57,8 @@ bool manifest_matches(const struct manifest_entry *entry, const struct stat *st)
 int64_t manifest_time_ns(struct timespec time);
 
 /* `dir` is the snapshot. Release `ret` also after a failure. */
-int manifest_read(int dir, struct manifest *ret, struct err *e);
-int manifest_write(int dir, const struct manifest *m, struct err *e);
+int manifest_read(int dir, const char *name, struct manifest *ret, struct err *e);
+int manifest_write(int dir, const char *name, const struct manifest *m, struct err *e);
 void manifest_done(struct manifest *m);
 
 #endif

@@ -14,6 +14,7 @@
 #include "base/subprocess.h"
 #include "base/text.h"
 #include "host/snapshot/file_kind.h"
+#include "host/snapshot/freeze/selection.h"
 
 #define MIB (UINT64_C(1) << 20)
 
@@ -58,8 +59,9 @@ static int run_git(const char *dir, char *const *argv, struct text *output, stru
     return 0;
 }
 
-/* Appends the paths, each with a NUL. */
-static int list_repository(const char *dir, struct text *paths, struct err *e)
+/* Appends the paths, each with a NUL. The untracked ones begin at the offset *ret_untracked. */
+static int list_repository(const char *dir, struct text *paths, size_t *ret_untracked,
+                           struct err *e)
 {
     static const char *const tracked[] = { "git", "ls-files", "-z", ":(exclude,attr:filter=lfs)",
                                            ".",   NULL };
@@ -70,6 +72,7 @@ static int list_repository(const char *dir, struct text *paths, struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(not_sources); i++)
         strv_add(&untracked, not_sources[i]);
     int r = run_git(dir, (char *const *)tracked, paths, e);
+    *ret_untracked = paths->len;
     if (r == 0)
         r = run_git(dir, untracked, paths, e);
     strv_free(untracked);
@@ -117,12 +120,33 @@ static void add_placeholders(struct project_files *p, const struct text *paths)
     }
 }
 
+/* Every job examines each watched file, so a data set in git must not all be watched. */
+static void add_watched(struct project_files *p, const char *name, const struct stat *st)
+{
+    enum file_kind kind = file_kind_of(name);
+    bool is_code = kind != FILE_DATA && kind != FILE_SETTINGS;
+    if (is_code || S_ISLNK(st->st_mode) || p->watched.count < SNAPSHOT_WATCHED_MAX)
+        manifest_add(&p->watched, name, st);
+}
+
+static void freeze_or_watch(struct project_files *p, const char *path, const struct stat *st,
+                            bool selected)
+{
+    const char *name = path + strlen(p->parent) + 1;
+    if (selected && S_ISREG(st->st_mode))
+        add_file(p, path, st);
+    if (!S_ISDIR(st->st_mode) && !manifest_find(&p->files, name))
+        add_watched(p, name, st);
+}
+
 /* Adds one repository's files, and appends those of its submodules that are checked out. */
 static int add_repository(struct project_files *p, const char *dir, char ***repositories,
                           struct err *e)
 {
     AUTO(text) struct text paths = TEXT_INIT, placeholders = TEXT_INIT;
-    int r = list_repository(dir, &paths, e);
+    AUTO(freeze_selection) struct freeze_selection selection = { .repository = dir };
+    size_t untracked = 0;
+    int r = list_repository(dir, &paths, &untracked, e);
     for (size_t at = 0; r == 0 && at < paths.len; at += strlen(paths.buf + at) + 1) {
         struct stat st;
         auto_free char *path = text_fmt("%s/%s", dir, paths.buf + at);
@@ -132,6 +156,9 @@ static int add_repository(struct project_files *p, const char *dir, char ***repo
             continue;
         if (S_ISDIR(st.st_mode) && file_exists_under(path, "/.git"))
             strv_add(repositories, path);
+        else if (p->freezes)
+            freeze_or_watch(p, path, &st,
+                            freeze_selects(&selection, paths.buf + at, at < untracked));
         else if (S_ISREG(st.st_mode) && file_is_placeholder(path))
             text_addn(&placeholders, path, strlen(path) + 1);
         else if (S_ISREG(st.st_mode) || is_inner_link(p, path))
@@ -151,7 +178,7 @@ static char *largest_part(const struct project_files *p, bool by_bytes)
         const struct manifest_entry *entry = p->files.entries[i];
         if (entry->size == MANIFEST_DIRECTORY)
             continue;
-        const char *name = strchr(entry->path, '/') + 1;
+        const char *name = entry->path + strlen(p->root) - strlen(p->parent);
         auto_free char *part = text_fmt("%.*s", (int)strcspn(name, "/"), name);
         if (!text_same(part, current)) { /* git sorts the paths */
             free(current);
@@ -196,6 +223,10 @@ static int find_root(const char *cwd, struct project_files *p, struct err *e)
         return err_sys(e, "cannot find the project of %.200s", cwd);
     if (text_same(p->root, "/") || !text_starts(here, p->root))
         return err_set(e, -EINVAL, "cannot copy a project whose top directory is %.200s", p->root);
+    if (p->freezes) {
+        p->parent = text_dup(p->root);
+        return 0;
+    }
     p->parent = text_fmt("%.*s", (int)(strrchr(p->root, '/') - p->root), p->root);
     manifest_add(&p->files, here + strlen(p->parent) + 1, NULL);
     return 0;
@@ -220,5 +251,6 @@ void project_files_done(struct project_files *p)
     free(p->parent);
     free(p->first_large);
     manifest_done(&p->files);
-    *p = (struct project_files){ .root = NULL };
+    manifest_done(&p->watched);
+    *p = (struct project_files){ .freezes = p->freezes };
 }

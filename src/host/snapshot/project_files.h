@@ -5,6 +5,8 @@
  * configuration files that git does not ignore. The rest counts as data: ignored files, other
  * untracked files, files in Git LFS, large files, and directories in which git has only a placeholder
  * such as .gitkeep. The repository is only read.
+ *
+ * --freeze copies only some of these files (freeze/selection.h), and watches the others for changes.
  */
 #ifndef DIVVY_HOST_SNAPSHOT_PROJECT_FILES_H
 #define DIVVY_HOST_SNAPSHOT_PROJECT_FILES_H
@@ -13,12 +15,15 @@
 
 #define SNAPSHOT_FILE_MIB_MAX 10 /* a larger file is not copied */
 #define SNAPSHOT_MIB_MAX 500
+#define SNAPSHOT_WATCHED_MAX 2000 /* after so many files, only code is watched */
 
 struct project_files {
-    char *root;            /* the top of the work tree, without symbolic links */
-    char *parent;          /* its directory; "" for / */
-    struct manifest files; /* below `parent` */
-    size_t count;          /* without directories */
+    bool freezes;            /* for --freeze; the caller sets it, and project_files_done keeps it */
+    char *root;              /* the top of the work tree, without symbolic links */
+    char *parent;            /* its directory, "" for /; with `freezes`, the same as `root` */
+    struct manifest files;   /* below `parent` */
+    struct manifest watched; /* likewise; only with `freezes` */
+    size_t count;            /* without directories */
     uint64_t bytes;
     size_t large;      /* files that were left out for their size */
     char *first_large; /* below `root`; NULL: none */

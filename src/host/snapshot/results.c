@@ -606,7 +606,7 @@ int snapshot_enter(const char *dir, struct snapshot_use *ret, struct err *e)
     ret->fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (ret->fd < 0)
         return err_sys(e, "cannot open it");
-    int r = manifest_read(ret->fd, &ret->copies, e);
+    int r = manifest_read(ret->fd, MANIFEST_NAME, &ret->copies, e);
     if (r < 0)
         return r;
     const struct manifest_entry *missing = damage_find_missing(ret);

@@ -4,6 +4,8 @@
  * The files are the source and configuration files on the command line, and the program if a
  * relative path names it. Data is left out, since earlier jobs often write it. A file counts as
  * changed by its time, so nothing is recorded at submission.
+ *
+ * With --freeze, frozen files are left out, and the project's code in other languages is added.
  */
 #ifndef DIVVY_SUPERVISE_SNAPSHOT_CHANGED_FILES_H
 #define DIVVY_SUPERVISE_SNAPSHOT_CHANGED_FILES_H

@@ -382,4 +382,4 @@ def test_without_a_snapshot_a_job_names_the_files_that_changed(divvy, project):
 
     until(edit, "the edit is later than the submission")
     assert finish(divvy, job) == ("divvy: base.yaml changed after this job was submitted, and the job uses the new "
-                                  "version; --snapshot runs the files as they were submitted\nran\n")
+                                  "version; --freeze runs scripts and settings as they were submitted\nran\n")

@@ -11,6 +11,7 @@
 #include "client/submit/change_options.h"
 #include "client/command/job_ids.h"
 #include "client/rpc/single_request.h"
+#include "client/submit/freeze_job.h"
 #include "client/submit/gpu_fraction.h"
 #include "client/submit/submission.h"
 #include "core/job/default_output.h"
@@ -26,10 +27,12 @@
 #define KEY_WHEN 0x1104
 #define KEY_FAILED 0x1105
 #define KEY_SNAPSHOT 0x1110
+#define KEY_FREEZE 0x1111
 
 struct submit_call {
     struct submission submission;
     bool quiet, wait, when, failed;
+    bool linked; /* --snapshot */
     struct job_snapshot snapshot;
     const char *batch;    /* a file of jobs; NULL: none */
     struct job_ids again; /* --again: the job to resubmit */
@@ -46,7 +49,12 @@ static const struct argp_option own_options[] = {
       "with --again: only the jobs whose latest run ended without completing, and the dependent "
       "jobs that this cancelled",
       4 },
+    { "f", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 4 }, /* a released abbreviation */
     { "sweep", JOB_IDS_KEY_SWEEP, NULL, 0, "with --again: " JOB_IDS_SWEEP_HELP, 4 },
+    { "freeze", KEY_FREEZE, NULL, OPTION_EVERYDAY,
+      "run the git project's Python, shell and configuration files as they are now, so that you "
+      "can keep editing them",
+      4 },
     { "snapshot", KEY_SNAPSHOT, NULL, 0,
       "deprecated: run in a copy of the git project, which has links to its data and results", 4 },
     { "wait", KEY_WAIT, NULL, OPTION_EVERYDAY, "wait for the job, and exit with its status", 4 },
@@ -63,7 +71,7 @@ static const struct argp_option own_options[] = {
 static const char doc[] =
     "Submits a command or a script as a batch job and prints its job ID.\vA script may set options "
     "in #DIVVY lines; the command line overrides them. "
-    "Files such as train.py are read when the job runs.\n\n"
+    "Without --freeze, files such as train.py are read when the job runs.\n\n"
     "  divvy submit --gpus 1 --time 2h -- python3 train.py\n"
     "  divvy submit --gpu-mem 8G train.sh data/";
 
@@ -86,7 +94,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case JOB_IDS_KEY_SWEEP:
         c->again.sweep = true;
         return 0;
+    case KEY_FREEZE:
+        c->snapshot.project.freezes = true;
+        c->submission.snapshot = &c->snapshot;
+        return 0;
     case KEY_SNAPSHOT:
+        c->linked = true;
         c->submission.snapshot = &c->snapshot;
         return 0;
     case KEY_WHEN:
@@ -256,7 +269,7 @@ static int submit_copy(const struct session *s, struct client *c, const struct s
         return subcommand_fail(s, &e);
     if (job.note)
         subcommand_note("%s", job.note);
-    job_snapshot_note_copy(&call->snapshot, v->cwd);
+    job_snapshot_note_copy(&call->snapshot, &v->command);
     if (s->json) {
         auto_json json_t *j = submitted_to_json(&job);
         status = subcommand_print_json(j);
@@ -265,6 +278,16 @@ static int submit_copy(const struct session *s, struct client *c, const struct s
         status = subcommand_print(&t);
     }
     return status == STATUS_OK && call->wait ? wait_for_end(s, c, job.id, false) : status;
+}
+
+static int choose_snapshot_of_copy(const struct session *s, struct submit_call *call,
+                                   const struct job_view *v, json_t *change, struct err *e)
+{
+    if (!call->submission.snapshot || !v->cwd) /* divvyd refuses another user's job */
+        return job_snapshot_check_kept(&v->command, e);
+    if (call->linked)
+        return job_snapshot_renew(&call->snapshot, v->cwd, change, e);
+    return job_freeze_renew(s, &call->snapshot, v, change, e);
 }
 
 static int submit_copies(const struct session *s, struct client *c, struct submit_call *call,
@@ -285,10 +308,7 @@ static int submit_copies(const struct session *s, struct client *c, struct submi
                       v.id);
         return subcommand_fail(s, &e);
     }
-    bool renews = call->submission.snapshot && v.cwd; /* divvyd refuses another user's job */
-    int r = renews ? job_snapshot_renew(&call->snapshot, v.cwd, change, &e)
-                   : job_snapshot_check_kept(v.cwd, &e);
-    if (r < 0)
+    if (choose_snapshot_of_copy(s, call, &v, change, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
     if (call->failed)
         json_put_bool(change, "failed", true);
@@ -297,7 +317,7 @@ static int submit_copies(const struct session *s, struct client *c, struct submi
         return status;
     if (!batch_id) /* also if only the dependents of a batch remain to be restored */
         return submit_copy(s, c, call, &v, change);
-    job_snapshot_note_copy(&call->snapshot, v.cwd);
+    job_snapshot_note_copy(&call->snapshot, &v.command);
     return call->wait ? wait_for_end(s, c, batch_id, true) : STATUS_OK;
 }
 
@@ -349,7 +369,7 @@ static int submit_command(const struct session *s, struct submit_call *call)
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
-    if (call->submission.snapshot && job_snapshot_apply(s, &call->snapshot, &spec, &e) < 0)
+    if (submission_add_snapshot(s, &call->submission, &spec, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
     client_set_fail_fast(c, call->wait);
     status = submission_send(s, c, &spec, &job);
@@ -386,6 +406,8 @@ int subcommand_submit(struct session *s, int argc, char **argv)
             s, "--sweep needs --again; to submit a new sweep, use --param or --batch");
     if (call.again.count && s->cluster)
         return subcommand_usage_error(s, "--again has no equivalent on a Slurm cluster");
+    if (call.linked && call.snapshot.project.freezes)
+        return subcommand_usage_error(s, "--freeze replaces --snapshot; give only one of them");
     if (call.when)
         return submit_when(s, &call.submission);
     s->own_failure = call.wait ? STATUS_DIVVY_FAILED : 0;

@@ -101,8 +101,8 @@ static int read_line(struct batch *b, unsigned line, const char *text, size_t le
     for (size_t i = 0; warnings && warnings[i]; i++)
         warn(b, line, warnings[i]);
     strv_free(warnings);
-    if (r == 0 && b->all->snapshot)
-        r = job_snapshot_apply(b->session, b->all->snapshot, ret, e);
+    if (r == 0)
+        r = submission_add_snapshot(b->session, b->all, ret, e);
     if (r < 0 && !strstr(e->text, b->name)) /* option errors already name the file and line */
         return err_wrap(e, r, "%s:%u", b->name, line);
     if (r == 0)

@@ -1,0 +1,46 @@
+/*
+ * direct_calls.h - the library's own file operations, which must not pass its hooks.
+ *
+ * Each behaves like the C library's function, but is no cancellation point.
+ */
+#ifndef DIVVY_FREEZE_DIRECT_CALLS_H
+#define DIVVY_FREEZE_DIRECT_CALLS_H
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+/* Writes to a buffer of PATH_MAX bytes. False if the path is too long. */
+#define FORMAT_PATH(buffer, ...) (snprintf(buffer, PATH_MAX, __VA_ARGS__) < PATH_MAX)
+
+static inline int direct_open(const char *path, int flags)
+{
+    return (int)syscall(SYS_openat, AT_FDCWD, path, flags | O_CLOEXEC, 0600);
+}
+
+static inline int direct_fstatat(int at, const char *path, struct stat *ret, int flags)
+{
+    return (int)syscall(SYS_newfstatat, at, path, ret, flags);
+}
+
+static inline int direct_lstat(const char *path, struct stat *ret)
+{
+    return direct_fstatat(AT_FDCWD, path, ret, AT_SYMLINK_NOFOLLOW);
+}
+
+static inline bool direct_exists(int at, const char *path)
+{
+    struct stat st;
+    return direct_fstatat(at, path, &st, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+static inline int direct_unlink(const char *path)
+{
+    return (int)syscall(SYS_unlinkat, AT_FDCWD, path, 0);
+}
+
+#endif

@@ -1,0 +1,111 @@
+#include "freeze/version_choice.h"
+
+#include <errno.h>
+
+#include "freeze/direct_calls.h"
+#include "freeze/unfreeze.h"
+
+#define SECOND_NS UINT64_C(1000000000)
+
+enum state { UNCHANGED, EDITED, OTHER_TYPE, MISSING };
+
+static enum state state_of(const char *path, const struct freeze_entry *entry)
+{
+    struct stat st;
+    if (direct_lstat(path, &st) < 0)
+        return MISSING;
+    if (entry->kind == FREEZE_DIRECTORY)
+        return UNCHANGED;
+    uint64_t mtime_ns = (uint64_t)st.st_mtim.tv_sec * SECOND_NS + (uint64_t)st.st_mtim.tv_nsec;
+    if (st.st_size == entry->size && (int64_t)mtime_ns == entry->mtime_ns)
+        return UNCHANGED;
+    return S_ISREG(st.st_mode) ? EDITED : OTHER_TYPE;
+}
+
+static bool prepare_write(const struct project_path *p, enum state state)
+{
+    bool allowed = p->entry->kind == FREEZE_WATCHED || unfreeze(p, state == EDITED);
+    int error = errno;
+    frozen_report(p->entry, allowed ? FREEZE_WROTE : FREEZE_REFUSED_WRITE);
+    errno = error;
+    return allowed;
+}
+
+static bool needs_copy(const struct freeze_entry *entry, enum state state, unsigned use)
+{
+    if (!frozen.reads_copies || entry->kind == FREEZE_WATCHED)
+        return false;
+    /* Through a descriptor of the snapshot's directory, a program could write to the snapshot. */
+    if (use & USE_READ)
+        return entry->kind == FREEZE_COPY;
+    return use & USE_STATUS ? state != UNCHANGED : state == MISSING;
+}
+
+/* A damaged copy is not used. The supervisor reports the damage when the job ends. */
+static bool find_copy(const struct project_path *p, char copy[PATH_MAX])
+{
+    if (is_unfrozen(p->entry) || !project_path_copy(p, copy))
+        return false;
+    return state_of(copy, p->entry) == UNCHANGED;
+}
+
+static void report_use_of_changed(const struct freeze_entry *entry, unsigned use, bool got_copy)
+{
+    if (got_copy) /* also for its status, since Python may then read only the .pyc */
+        frozen_report(entry, FREEZE_READ_SUBMITTED);
+    else if (use & USE_READ && !frozen_was_reported(entry, FREEZE_WROTE))
+        frozen_report(entry, FREEZE_READ_CURRENT);
+}
+
+/* Not inlined, so that calls for other files need little stack. */
+__attribute__((noinline)) static bool choose(int at, const char **path, unsigned use,
+                                             char copy[PATH_MAX])
+{
+    struct project_path p;
+    if (!project_path_find(at, *path, !(use & USE_NOFOLLOW), &p))
+        return true;
+    enum state state = state_of(p.absolute, p.entry);
+    if (use & USE_WRITE)
+        return prepare_write(&p, state);
+    bool gets_copy = needs_copy(p.entry, state, use) && find_copy(&p, copy);
+    if (gets_copy)
+        *path = copy;
+    if (state != UNCHANGED)
+        report_use_of_changed(p.entry, use, gets_copy);
+    return true;
+}
+
+static bool is_link(int at, const char *path)
+{
+    char first;
+    return readlinkat(at, path, &first, 1) > 0;
+}
+
+/* Reading a data set costs no further system call. */
+static bool may_have_entry(int at, const char *path, unsigned use)
+{
+    if (!path || !path[0])
+        return false;
+    if (!frozen.reads_copies && use & (USE_NAME | USE_STATUS))
+        return false;
+    if (frozen_has_name(freeze_last_component(path)))
+        return true;
+    return use == USE_WRITE && is_link(at, path);
+}
+
+bool version_choose(int at, const char **path, unsigned use, char copy[PATH_MAX])
+{
+    int saved = errno;
+    if (!frozen.entries)
+        return true;
+    if (may_have_entry(at, *path, use) && !choose(at, path, use, copy))
+        return false;
+    errno = saved;
+    return true;
+}
+
+bool version_is_only_copy(int at, const char *path)
+{
+    char copy[PATH_MAX];
+    return version_choose(at, &path, USE_NAME | USE_NOFOLLOW, copy) && path == copy;
+}

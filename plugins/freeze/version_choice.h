@@ -1,0 +1,39 @@
+/*
+ * version_choice.h - decides whether a call gets a file of the project or its submitted copy.
+ *
+ * Python, shells and cat read the copies, except below git. Any program's write goes to the project,
+ * and unfreezes that file for the jobs of this snapshot.
+ *
+ * Compilers, editors and git must see the project as it is. With the copies, they would undo later
+ * edits, or leave old builds that look current.
+ *
+ *     char copy[PATH_MAX];
+ *     if (!version_choose(AT_FDCWD, &path, USE_READ, copy))
+ *         return -1;
+ *     return NEXT(open)(path, O_RDONLY);
+ */
+#ifndef DIVVY_FREEZE_VERSION_CHOICE_H
+#define DIVVY_FREEZE_VERSION_CHOICE_H
+
+#include <limits.h>
+#include <stdbool.h>
+
+enum {
+    USE_NAME = 1 << 0,     /* gets the copy if the file is missing */
+    USE_STATUS = 1 << 1,   /* also if it has changed: Python checks a .pyc by size and time */
+    USE_READ = 1 << 2,     /* always: a shell reads its script while it runs */
+    USE_WRITE = 1 << 3,    /* also removing and renaming */
+    USE_NOFOLLOW = 1 << 4, /* with one of the above: a link in the last component is not followed */
+    USE_REPLACE = USE_WRITE | USE_NOFOLLOW,
+};
+
+/*
+ * Points *path to `copy` if the call gets the copy. `at` is as for openat. Returns false if a write
+ * must fail; only then does errno change.
+ */
+bool version_choose(int at, const char **path, unsigned use, char copy[PATH_MAX]);
+
+/* True if this process sees the path, although the user has removed it since the submission. */
+bool version_is_only_copy(int at, const char *path);
+
+#endif

@@ -1,0 +1,28 @@
+/*
+ * freeze_job.h - `divvy submit --freeze`: gives jobs a snapshot of their scripts and settings.
+ *
+ * The job's directory, command and environment stay as they are; only its field `freeze` names the
+ * snapshot. A job that a frozen job submits inherits that job's snapshot, also without the option.
+ *
+ *     AUTO(job_snapshot) struct job_snapshot snapshot = { .project.freezes = true };
+ *     job_freeze_apply(session, &snapshot, &spec, e);   // for each job; the first copies the files
+ */
+#ifndef DIVVY_CLIENT_SUBMIT_FREEZE_JOB_H
+#define DIVVY_CLIENT_SUBMIT_FREEZE_JOB_H
+
+#include "client/submit/snapshot_job.h"
+#include "core/job/api_views.h"
+
+/* Says on standard error where a new snapshot is, and what it leaves out. Errors name the option. */
+int job_freeze_apply(const struct session *session, struct job_snapshot *s, struct job_spec *spec,
+                     struct err *e);
+/* For the copy of job `v`: creates a snapshot, and adds the key "snapshot" to `change`. */
+int job_freeze_renew(const struct session *session, struct job_snapshot *s,
+                     const struct job_view *v, json_t *change, struct err *e);
+
+/* For every new job: passes on the snapshot of a frozen caller, but not its variables. */
+int job_freeze_inherit(const struct session *session, struct job_spec *spec, struct err *e);
+/* Returns the file from which to read a batch script: its copy in a frozen caller. Caller frees. */
+char *job_freeze_script_path(const char *path);
+
+#endif

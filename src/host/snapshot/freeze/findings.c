@@ -1,0 +1,126 @@
+#include "host/snapshot/freeze/findings.h"
+
+#include <fcntl.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "host/snapshot/file_kind.h"
+#include "host/snapshot/freeze/table.h"
+
+#define NAMES_MAX 8
+#define TABLE_BYTES_MAX (64u << 20)
+
+struct survey {
+    const struct frozen_snapshot *snapshot;
+    const struct freeze_entry *table;
+    size_t count;
+    int64_t submit_wall_us;
+    struct frozen_findings *found;
+};
+
+static void add(const struct survey *s, enum frozen_finding kind, const char *path)
+{
+    size_t before = s->found->of[kind].count++;
+    if (before < NAMES_MAX)
+        text_addf(&s->found->of[kind].names, "%s%.150s", before ? ", " : "", path);
+}
+
+static void examine_file(const struct survey *s, const struct manifest_entry *file)
+{
+    static const uint8_t no_facts[FREEZE_FACTS_MAX];
+    struct freeze_entry key = freeze_key(file->path);
+    const struct freeze_entry *entry =
+        bsearch(&key, s->table, s->count, sizeof key, freeze_compare);
+    if (!entry)
+        return;
+    if (entry->facts[FREEZE_REFUSED_WRITE])
+        add(s, FOUND_REFUSED_WRITE, file->path);
+    if (entry->facts[FREEZE_KEPT_EDIT])
+        add(s, FOUND_KEPT_EDIT, file->path);
+    if (entry->facts[FREEZE_READ_CURRENT])
+        add(s, FOUND_READ_CURRENT, file->path);
+    if (entry->facts[FREEZE_READ_SUBMITTED])
+        add(s, FOUND_READ_SUBMITTED, file->path);
+    bool unseen = memcmp(entry->facts, no_facts, sizeof no_facts) == 0;
+    if (unseen && frozen_snapshot_differs(s->snapshot, file))
+        add(s, entry->kind == FREEZE_COPY ? FOUND_UNREAD_FROZEN : FOUND_NOT_FROZEN, file->path);
+}
+
+static void examine_unlisted(const struct survey *s, const char *relative)
+{
+    struct stat st;
+    if (manifest_find(&s->snapshot->copies, relative) ||
+        manifest_find(&s->snapshot->watched, relative))
+        return;
+    auto_free char *path = text_fmt("%s/%s", s->snapshot->project, relative);
+    if (lstat(path, &st) == 0 && manifest_time_ns(st.st_ctim) / 1000 > s->submit_wall_us)
+        add(s, FOUND_NOT_FROZEN, relative);
+}
+
+/* Directories without copies hold data and results, and are not searched. */
+static void examine_directory(const struct survey *s, const char *directory)
+{
+    auto_free char *path = text_fmt("%s/%s", s->snapshot->project, directory);
+    auto_dir DIR *listing = opendir(path);
+    for (const struct dirent *entry; listing && (entry = readdir(listing));) {
+        auto_free char *relative =
+            text_fmt("%s%s%s", directory, directory[0] ? "/" : "", entry->d_name);
+        if (file_kind_is_freezable(file_kind_of(relative)))
+            examine_unlisted(s, relative);
+    }
+}
+
+/* Python prefers a later package net/ to the frozen module net.py. */
+static void examine_namesake(const struct survey *s, const char *module)
+{
+    const char *suffix = strrchr(module, '.');
+    if (!text_same(suffix, ".py"))
+        return;
+    auto_free char *package = text_fmt("%.*s/__init__.py", (int)(suffix - module), module);
+    examine_unlisted(s, package);
+}
+
+static void examine_project(const struct survey *s)
+{
+    const struct manifest *copies = &s->snapshot->copies, *watched = &s->snapshot->watched;
+    examine_directory(s, "");
+    for (size_t i = 0; i < copies->count; i++) {
+        examine_file(s, copies->entries[i]);
+        if (copies->entries[i]->size == MANIFEST_DIRECTORY)
+            examine_directory(s, copies->entries[i]->path);
+        else
+            examine_namesake(s, copies->entries[i]->path);
+    }
+    for (size_t i = 0; i < watched->count; i++)
+        if (watched->entries[i]->size != MANIFEST_DIRECTORY)
+            examine_file(s, watched->entries[i]);
+}
+
+int frozen_findings_collect(const struct frozen_snapshot *s, const char *table,
+                            int64_t submit_wall_us, struct frozen_findings *ret, struct err *e)
+{
+    auto_free char *data = NULL;
+    size_t len = 0;
+    for (size_t i = 0; i < FROZEN_FINDINGS; i++) {
+        ret->of[i].count = 0;
+        ret->of[i].names = (struct text)TEXT_INIT;
+    }
+    int r = file_read(AT_FDCWD, table, TABLE_BYTES_MAX, &data, &len, e);
+    if (r < 0)
+        return r;
+    examine_project(&(struct survey){ .snapshot = s,
+                                      .table = (const void *)data,
+                                      .count = len / sizeof(struct freeze_entry),
+                                      .submit_wall_us = submit_wall_us,
+                                      .found = ret });
+    for (size_t i = 0; i < FROZEN_FINDINGS; i++)
+        if (ret->of[i].count > NAMES_MAX)
+            text_addf(&ret->of[i].names, " and %zu more", ret->of[i].count - NAMES_MAX);
+    return 0;
+}
+
+void frozen_findings_done(struct frozen_findings *f)
+{
+    for (size_t i = 0; i < FROZEN_FINDINGS; i++)
+        text_done(&f->of[i].names);
+}

@@ -1,0 +1,35 @@
+/*
+ * findings.h - which files changed after a frozen job was submitted, and which version the job got.
+ *
+ * The findings combine the facts in the job's table (table.h) with the project as it is when the job
+ * has ended. A change that only the job itself has made is no finding.
+ */
+#ifndef DIVVY_HOST_SNAPSHOT_FREEZE_FINDINGS_H
+#define DIVVY_HOST_SNAPSHOT_FREEZE_FINDINGS_H
+
+#include "base/text.h"
+#include "host/snapshot/freeze/frozen.h"
+
+enum frozen_finding {
+    FOUND_REFUSED_WRITE,
+    FOUND_KEPT_EDIT,
+    FOUND_READ_CURRENT,
+    FOUND_READ_SUBMITTED,
+    FOUND_UNREAD_FROZEN, /* changed, and no read was seen */
+    FOUND_NOT_FROZEN,    /* the same for a file without a copy, or new source beside the copies */
+    FROZEN_FINDINGS,
+};
+
+struct frozen_findings {
+    struct {
+        size_t count;
+        struct text names; /* "a.py, b.py and 3 more" */
+    } of[FROZEN_FINDINGS];
+};
+
+/* Call it as the snapshot's owner. Release `ret` also after a failure. */
+int frozen_findings_collect(const struct frozen_snapshot *s, const char *table,
+                            int64_t submit_wall_us, struct frozen_findings *ret, struct err *e);
+void frozen_findings_done(struct frozen_findings *f);
+
+#endif

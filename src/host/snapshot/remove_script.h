@@ -1,0 +1,15 @@
+/*
+ * remove_script.h - the shell script `remove` in each snapshot.
+ *
+ * It refuses while a job on any server needs the snapshot, and while the snapshot has the only copy of
+ * something: results with --snapshot, or replaced edits with --freeze.
+ */
+#ifndef DIVVY_HOST_SNAPSHOT_REMOVE_SCRIPT_H
+#define DIVVY_HOST_SNAPSHOT_REMOVE_SCRIPT_H
+
+#include <stdbool.h>
+
+/* Caller frees. */
+char *snapshot_remove_script(bool freezes);
+
+#endif

@@ -1,0 +1,213 @@
+#include "supervise/snapshot/frozen_job.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "core/job/start/start_retry.h"
+#include "host/snapshot/freeze/findings.h"
+#include "host/snapshot/freeze/preload.h"
+#include "host/snapshot/freeze/table.h"
+#include "supervise/attempt.h"
+#include "supervise/task_child.h"
+
+#define ANSWER_WAIT_MS 60000
+
+/* A supervisor has one job. Both are NULL unless it is frozen. */
+static char *library, *table;
+
+/* The child's one message. */
+struct answer {
+    int result; /* -EAGAIN: the fault may pass */
+    char error[JOB_NOTE_SIZE];
+    char names[FROZEN_FINDINGS][JOB_NOTE_SIZE];
+};
+
+typedef int child_fn(const struct jobdir_spec *s, struct answer *answer, struct err *e);
+
+static const struct {
+    const char *text;
+    enum job_note_kind kind;
+} notes[FROZEN_FINDINGS] = {
+    [FOUND_REFUSED_WRITE] = { "the job could not write these files, because its snapshot's disk "
+                              "refused the record of that",
+                              JOB_NOTE_ADVICE },
+    [FOUND_KEPT_EDIT] = { "the job replaced or removed files that changed after the submission",
+                          JOB_NOTE_ADVICE },
+    [FOUND_READ_CURRENT] = { "a program of the job read the current version of files that changed "
+                             "after the submission",
+                             JOB_NOTE_ADVICE },
+    [FOUND_READ_SUBMITTED] = { "the job used the submitted version of files that have changed "
+                               "since",
+                               JOB_NOTE_ADVICE },
+    [FOUND_UNREAD_FROZEN] = { "these files changed after the submission, and are frozen only for "
+                              "Python, shells and cat",
+                              JOB_NOTE_DETAIL },
+    [FOUND_NOT_FROZEN] = { "these files are new or changed since the submission, and are not "
+                           "frozen",
+                           JOB_NOTE_DETAIL },
+};
+
+/* ---- the child ---- */
+
+static bool may_pass(const struct frozen_snapshot *snapshot, int error)
+{
+    if (error == -ENOENT) /* if the project is there, its snapshot was removed */
+        return !file_exists_under(snapshot->project, "/.git");
+    return error != -EBADMSG && start_retry_is_host_error(-error);
+}
+
+static int read_verified(const struct jobdir_spec *s, struct frozen_snapshot *ret, struct err *e)
+{
+    int r = frozen_snapshot_read(s->job.freeze, ret, e);
+    return r < 0 ? r : frozen_snapshot_verify(ret, e);
+}
+
+static int prepare(const struct jobdir_spec *s, struct answer *answer, struct err *e)
+{
+    AUTO(frozen_snapshot) struct frozen_snapshot snapshot = { .dir = NULL };
+    (void)answer;
+    if (freeze_preload_check(s->root, e) < 0)
+        return -EAGAIN; /* as during an upgrade */
+    int r = read_verified(s, &snapshot, e);
+    if (r == 0)
+        r = frozen_snapshot_write_table(&snapshot, table, e);
+    return r < 0 && may_pass(&snapshot, r) ? -EAGAIN : r;
+}
+
+static int review(const struct jobdir_spec *s, struct answer *answer, struct err *e)
+{
+    AUTO(frozen_snapshot) struct frozen_snapshot snapshot = { .dir = NULL };
+    struct frozen_findings found;
+    int verified = read_verified(s, &snapshot, e);
+    int r = frozen_findings_collect(&snapshot, table, s->job.submit_wall_us, &found,
+                                    verified < 0 ? NULL : e);
+    for (size_t i = 0; i < FROZEN_FINDINGS; i++)
+        text_fit(answer->names[i], sizeof answer->names[i], found.of[i].names.buf);
+    frozen_findings_done(&found);
+    (void)unlink(table); /* it may be gone with the snapshot */
+    if (verified < 0)
+        return verified;
+    return r < 0 ? r : freeze_preload_check(s->root, e);
+}
+
+static _Noreturn void run_child(const struct jobdir_spec *s, child_fn *work, int fd,
+                                struct answer *answer)
+{
+    struct err e = ERR_INIT;
+    int r = child_continue_as_user(s, fd, &e);
+    answer->result = r < 0 ? r : work(s, answer, &e);
+    text_fit(answer->error, sizeof answer->error, e.text);
+    _exit(send(CHILD_KEPT_FD, answer, sizeof *answer, MSG_NOSIGNAL) < 0);
+}
+
+/* ---- the supervisor ---- */
+
+static bool receive(int fd, struct answer *ret)
+{
+    struct pollfd p = { .fd = fd, .events = POLLIN };
+    if (poll(&p, 1, ANSWER_WAIT_MS) <= 0 || recv(fd, ret, sizeof *ret, 0) != sizeof *ret)
+        return false;
+    /* The sender has the user's ID. */
+    ret->error[JOB_NOTE_SIZE - 1] = '\0';
+    text_make_printable(ret->error);
+    for (size_t i = 0; i < FROZEN_FINDINGS; i++)
+        ret->names[i][JOB_NOTE_SIZE - 1] = '\0';
+    return true;
+}
+
+static bool ask_child(const struct jobdir_spec *s, child_fn *work, struct answer *ret)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
+        return false;
+    auto_close int fd = ends[0];
+    pid_t pid = fork();
+    if (pid == 0)
+        run_child(s, work, ends[1], ret);
+    (void)close(ends[1]); /* nothing was sent */
+    if (pid < 0)
+        return false;
+    bool answered = receive(fd, ret);
+    (void)kill(pid, SIGKILL); /* it may hang, or its user may have stopped it */
+    (void)waitpid(pid, NULL, answered ? 0 : WNOHANG); /* init reaps one that hangs */
+    return answered;
+}
+
+/* Caller frees. */
+static struct answer *answer_of(const struct jobdir_spec *s, child_fn *work)
+{
+    struct answer *answer = mem_new(sizeof *answer);
+    if (!ask_child(s, work, answer)) {
+        memset(answer, 0, sizeof *answer);
+        answer->result = -EAGAIN;
+        text_fit(answer->error, sizeof answer->error, "its file system does not answer");
+    }
+    return answer;
+}
+
+static void forget(void)
+{
+    free(take_ptr(library));
+    free(take_ptr(table));
+}
+
+int frozen_job_start(struct attempt *a, struct err *e)
+{
+    const struct jobdir_spec *s = a->spec;
+    if (!s->job.freeze)
+        return 0;
+    int r = freeze_preload_provide(s->root, &library, e);
+    if (r < 0) {
+        a->later = s->may_wait;
+        return r;
+    }
+    /* Servers that share the project have the same job IDs. */
+    table = text_fmt("%s/job-%" PRIu64 "-%" PRId64, s->job.freeze, s->job_id, clock_now().wall_us);
+    auto_free struct answer *answer = answer_of(s, prepare);
+    if (answer->result >= 0)
+        return 0;
+    forget();
+    if (answer->result != -EAGAIN)
+        return err_set(e, -EBADMSG,
+                       "the job's snapshot is damaged or missing: %.110s; resubmit the job with "
+                       "--again and --freeze",
+                       answer->error);
+    a->later = s->may_wait;
+    return err_set(e, -EAGAIN, "cannot use the job's snapshot: %.200s", answer->error);
+}
+
+void frozen_job_add_environment(char ***env)
+{
+    if (table)
+        freeze_preload_add(env, library, table);
+}
+
+static void add_note(struct attempt *a, enum frozen_finding finding, const char *names)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_addf(&t, "%s: %s", notes[finding].text, names);
+    if (finding == FOUND_KEPT_EDIT)
+        text_addf(&t, "; the changed versions are kept in %s/" FREEZE_KEPT, a->spec->job.freeze);
+    attempt_add_note(a, t.buf, notes[finding].kind);
+}
+
+void frozen_job_finish(struct attempt *a)
+{
+    if (!table)
+        return;
+    auto_free struct answer *answer = answer_of(a->spec, review);
+    forget();
+    if (answer->result < 0) {
+        auto_free char *text = text_fmt("the job may have read current files, because its snapshot "
+                                        "became unusable while it ran: %s",
+                                        answer->error);
+        attempt_add_note(a, text, JOB_NOTE_ADVICE);
+    }
+    for (enum frozen_finding i = 0; i < FROZEN_FINDINGS; i++)
+        if (answer->names[i][0])
+            add_note(a, i, answer->names[i]);
+}
