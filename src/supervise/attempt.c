@@ -11,6 +11,7 @@
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "base/macros.h"
+#include "supervise/batch_script_source.h"
 #include "supervise/mps/clients.h"
 #include "supervise/exit_status.h"
 #include "supervise/signals/signal_delivery.h"
@@ -38,7 +39,7 @@ static void set_failure(struct attempt *a, enum exit_kind kind, const char *text
 
 static void advise_client(struct attempt *a, struct job_note note)
 {
-    if (a->on_terminal && note.kind == JOB_NOTE_ADVICE)
+    if (a->wants_advice && note.kind == JOB_NOTE_ADVICE)
         attach_note(&a->attach, note.text);
 }
 
@@ -54,11 +55,17 @@ void attempt_add_note(struct attempt *a, const char *text, enum job_note_kind ki
     advise_client(a, job_notes_at(a->notes, json_array_size(a->notes) - 1));
 }
 
+/* Divvy's Jupyter kernel reads the standard error of `divvy run`, and shows advice in the cell. */
+static bool is_notebook_kernel(char *const *argv)
+{
+    return text_same(argv[1], "-m") && text_same(argv[2], "ipykernel_launcher");
+}
+
 static void advise_first_client(struct attempt *a)
 {
     int streams[3];
     attach_streams(&a->attach, streams);
-    a->on_terminal = isatty(streams[STDERR_FILENO]);
+    a->wants_advice = isatty(streams[STDERR_FILENO]) || is_notebook_kernel(a->spec->job.argv);
     for (size_t i = 0; i < json_array_size(a->notes); i++)
         advise_client(a, job_notes_at(a->notes, i));
 }
@@ -406,6 +413,10 @@ static void task_ended(struct attempt *a, unsigned i, int status, const struct r
         exit_status_of_task(W_EXITCODE(0, SIGKILL), 1, a->stop, &t->exit);
     else if (!task_report(&t->process, &t->exit))
         exit_status_of_task(status, t->oom_killed, a->stop, &t->exit);
+    if (t->process.script_changed) {
+        auto_free char *note = script_changed_note(&a->spec->job);
+        attempt_add_note(a, note, JOB_NOTE_ADVICE);
+    }
     if (exit_status_is_failure(&t->exit) && a->first_failed < 0)
         a->first_failed = (int)i;
     bool last = a->running == 0,

@@ -13,6 +13,7 @@
 #include "core/job/output/job_notes.h"
 #include "host/jobdir/jobdir.h"
 #include "supervise/attach_server.h"
+#include "supervise/notes/note_pipes.h"
 #include "supervise/signals/termination.h"
 #include "supervise/signals/wrapper_shell_signals.h"
 #include "supervise/task_spawn.h"
@@ -52,9 +53,10 @@ struct attempt {
     bool gpus_limited;         /* driver memory limits may be set, and must be cleared */
     struct termination ending; /* the signals of STAGE_TERMINATING and STAGE_CLEANUP */
     struct forwarded_signal passed;
-    int64_t noted_us; /* cursor for jobdir_read_note */
-    json_t *notes;    /* see attempt_add_note; NULL: none */
-    bool on_terminal; /* the standard error of `divvy run` is a terminal */
+    int64_t noted_us;                        /* cursor for jobdir_read_note */
+    json_t *notes;                           /* see attempt_add_note; NULL: none */
+    bool wants_advice;                       /* `divvy run` writes to a terminal or a notebook */
+    struct note_pipe note_pipes[NOTE_PIPES]; /* from `started` until the loop has ended */
     struct shell_guard shell_guard;
     struct worker_guard workers;
     int64_t listen_at_us; /* when to create a batch job's attach socket; 0: not scheduled */

@@ -154,6 +154,8 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
     /* An attached job needs no sync: it waits for its client, which a reboot would end. */
     r = jobdir_write_started(a->dir, &a->started, !s->job.attached, e);
     KILLPOINT(SUPERVISE_STARTED);
+    if (r == 0)
+        note_pipes_open(s, a->note_pipes);
     if (r == 0 && !s->job.attached)
         attempt_release(a);
     return r;
@@ -210,7 +212,9 @@ static int finish(struct attempt *a, bool ran, struct err *e)
 {
     struct jobdir_exit x = { .tasks = NULL };
     fill_exit(a, &x);
-    snapshot_keeper_finish(a->spec);
+    auto_free char *snapshot_note = snapshot_keeper_finish(a->spec);
+    if (snapshot_note)
+        attempt_add_note(a, snapshot_note, JOB_NOTE_ADVICE);
     frozen_job_finish(a);
     KILLPOINT(SUPERVISE_OVER);
     if (ran && a->failure_kind != EXIT_LOST)
@@ -268,6 +272,7 @@ int attempt_run(int dir, struct jobdir_spec *spec, struct err *e)
         r = begin(&a, spec, &why);
     if (r == 0) {
         loop_run(&l, &a);
+        note_pipes_done(a.note_pipes);
     } else {
         log_line(LOG_ERROR, "%s", why.text);
         abandon(&a, &why);

@@ -131,21 +131,25 @@ static bool path_gives_script(const struct job_spec *job, const char *path)
     return file_equals(copy ? copy : path, job->script);
 }
 
-char **script_file_argv(const struct job_spec *job, char **ret_warning)
+char *script_changed_note(const struct job_spec *job)
+{
+    auto_free char *path = script_path(job);
+    return text_fmt("%s was changed or removed after it was submitted. The job ran the submitted "
+                    "copy, which cannot find files relative to its own path",
+                    path);
+}
+
+char **script_file_argv(const struct job_spec *job, bool *ret_changed)
 {
     auto_free char *program = NULL;
     auto_free char *argument = NULL;
     enum script_path_need needs = script_classify(job->script);
-    *ret_warning = NULL;
+    *ret_changed = false;
     if (needs == SCRIPT_NEEDS_NO_PATH || !parse_shebang(job->script, &program, &argument))
         return NULL;
     auto_free char *path = script_path(job);
     if (!path_gives_script(job, path)) {
-        if (needs == SCRIPT_NEEDS_DIR)
-            *ret_warning =
-                text_fmt("%s was changed or removed after it was submitted. Running the submitted "
-                         "copy, which cannot find files relative to its own path.",
-                         path);
+        *ret_changed = needs == SCRIPT_NEEDS_DIR;
         return NULL;
     }
     char **list = NULL;

@@ -8,7 +8,7 @@
  * their script incrementally, which makes later edits dangerous, so a shell script runs from its
  * file only if it refers to its own name.
  *
- *     char **argv = script_file_argv(&spec->job, &warning);
+ *     char **argv = script_file_argv(&spec->job, &changed);
  *     if (argv)
  *         execve(argv[0], argv, env);
  */
@@ -29,10 +29,13 @@ enum script_path_need script_classify(const char *text);
 /*
  * Returns the command that runs the job's script from its file: the interpreter and its optional
  * argument, as the kernel parses them, the absolute path, and the job's arguments. Returns NULL if
- * the submitted copy should run; `*ret_warning` is then a warning for the user, or NULL. The caller
- * frees both. Reads the file, so call it as the job's user.
+ * the submitted copy should run; `*ret_changed` is then true if the script may look for files in
+ * its directory, but its file has changed. The caller frees the command. Reads the file, so call it
+ * as the job's user.
  */
-char **script_file_argv(const struct job_spec *job, char **ret_warning);
+char **script_file_argv(const struct job_spec *job, bool *ret_changed);
+/* The note for the user after `*ret_changed`. The caller frees it. */
+char *script_changed_note(const struct job_spec *job);
 
 /*
  * Debian's login profile replaces PATH, so a script that begins like "#!/bin/bash -l" would lose the

@@ -20,7 +20,8 @@ enum {
     FD_TIMER,
     FD_TREE,
     FD_OOM,
-    FD_ATTACH,
+    FD_NOTES,
+    FD_ATTACH = FD_NOTES + NOTE_PIPES,
     FD_EXECS = FD_ATTACH + ATTACH_FDS,
     FD_COUNT = FD_EXECS + JOB_EXECS_FDS
 };
@@ -91,12 +92,19 @@ static void deliver_note(struct attempt *a)
 {
     bool is_advice = false;
     auto_free char *text = jobdir_read_note(a->dir, &a->noted_us, &is_advice);
-    if (!text || (is_advice && !a->on_terminal))
+    if (!text || (is_advice && !a->wants_advice))
         return;
     if (a->spec->job.attached)
         attach_note(&a->attach, text);
     else
         output_note_add(a->spec, text);
+}
+
+static void read_note_pipes(struct attempt *a)
+{
+    for (size_t i = 0; i < NOTE_PIPES; i++)
+        for (const char *text; (text = note_pipe_next(&a->note_pipes[i]));)
+            attempt_add_note(a, text, JOB_NOTE_ADVICE);
 }
 
 static void check_job_dir(struct attempt *a)
@@ -109,7 +117,8 @@ static void check_job_dir(struct attempt *a)
     tree_set_reserved_ram(&a->tree, jobdir_read_ram(a->dir).reserved_bytes);
     while (jobdir_take_signal(a->dir, &s))
         attempt_signal(a, &s);
-    deliver_note(a);
+    if (a->stage != STAGE_HELD) /* no client could get it yet */
+        deliver_note(a);
     enum jobdir_stop why = jobdir_read_stop(a->dir, &notice);
     if (why != JOBDIR_STOP_NONE)
         stops_obey(a, why, &notice);
@@ -145,6 +154,8 @@ static void handle_attach(struct attempt *a, const struct pollfd *fds)
         attempt_forward_signal(a, a->attach.signal);
     else if (ev == ATTACH_LOST && !a->spec->job.keep_on_hangup)
         stops_apply(a, STOP_CLIENT_LOST, "divvy run has exited or lost its terminal");
+    if (ev == ATTACH_CONNECTED)
+        deliver_note(a);
     if (ev == ATTACH_SIGNAL_REQUESTED)
         job_execs_signal_steps(&a->execs, a->attach.signal);
 }
@@ -157,6 +168,8 @@ static size_t fill_fds(const struct attempt *a, const struct loop *l, struct pol
     fds[FD_TREE] =
         (struct pollfd){ .fd = a->running == 0 ? a->tree.events : -1, .events = POLLPRI };
     fds[FD_OOM] = (struct pollfd){ .fd = a->tree.oom, .events = POLLIN };
+    for (size_t i = 0; i < NOTE_PIPES; i++)
+        fds[FD_NOTES + i] = (struct pollfd){ .fd = a->note_pipes[i].fd, .events = POLLIN };
     attach_fds(&a->attach, &fds[FD_ATTACH]);
     return FD_EXECS + job_execs_fds(&a->execs, &fds[FD_EXECS]);
 }
@@ -187,6 +200,7 @@ static void run_iteration(struct attempt *a, const struct loop *l, const struct 
     check_empty(a);
     if (a->stage != STAGE_DONE)
         attempt_tick(a, clock_now().boot_us);
+    read_note_pipes(a); /* last, so that it also follows the end of the last process */
 }
 
 void loop_run(const struct loop *l, struct attempt *a)

@@ -241,7 +241,7 @@ void stops_leftovers(struct attempt *a)
         attempt_add_note(a, note, JOB_NOTE_ADVICE);
     }
     auto_free char *list = leftovers_list(&left);
-    if (leftovers_use_gpu(&left) && !a->on_terminal) /* a terminal has just had the note */
+    if (leftovers_use_gpu(&left) && !a->wants_advice) /* a terminal has just had the note */
         tell(a, STOP_LEFTOVERS, list);
     stops_apply(a, STOP_LEFTOVERS, list);
 }

@@ -33,7 +33,7 @@ def test_six_tasks_complete_at_their_first_attempt_three_at_a_time(box, request,
             found = until(lambda: peaks(job), f"task {job} has trained", PATIENCE, every=0.5)
             is_whole = divvy.show(job)["addresses"] == ["gpu0"]
             assert found["tensors"] > 4000 and (found["reserved"] > 7168) == is_whole, found
-            assert (box.folder / f"err-{job}").read_text().count("PyTorch's cache outgrew") == (not is_whole)
+            assert divvy.notes(job).count("PyTorch's cache outgrew") == (not is_whole)
         for job in wave:
             (box.folder / f"end-{job}").touch()
         assert [divvy.wait_state(job, "completed")["attempt"] for job in wave] == [1] * len(wave)

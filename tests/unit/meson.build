@@ -15,6 +15,7 @@ unit_tests = [
   ['core/job', proto_dep, ['api_views', 'charge', 'dependency', 'start_estimate_accuracy', 'job',
     'job_array', 'job_field_table', 'job_json', 'job_params',
     'account_limits', 'qos', 'share_time', 'stop', 'warn_signal']],
+  ['core/job/output', proto_dep, ['job_notes']],
   ['core/job/start', proto_dep, ['start_retry']],
   ['core/messages', messages_dep, ['health', 'reason', 'template', 'texts']],
   ['core/booking', [booking_dep, proto_dep], ['booking_json']],

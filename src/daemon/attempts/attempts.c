@@ -159,10 +159,7 @@ static int launch(struct job *j, struct err *e)
     jobdir_spec_done(&spec);
     if (r < 0 && r != -EEXIST)
         return r;
-    if (j->request.no_shim && j->attempt->place.count && j->attempt->place.items[0].shim)
-        attempt_note(j, "--no-shim is ignored, because this server now requires the CUDA shim");
-    if (j->auto_rerun && j->request.auto_mem)
-        attempt_note(j, "the size from --gpu-mem auto was too small; running again on a whole GPU");
+    job_add_launch_notes(j);
     KILLPOINT(FOLDER_MADE);
     watch_dir(j, dir);
     j->attempt->launched_boot_us = clock_now().boot_us;

@@ -209,7 +209,7 @@ void output_names_on_start(struct job *j, const struct jobdir_started *s);
 
 /* ---- output_notice.c ---- */
 
-/* Writes "divvy: TEXT" to the output of a running job. */
+/* Writes the warning "divvy: TEXT" to a running job's output. For advice, use job_add_note. */
 void attempt_note(const struct job *j, const char *text);
 /* Does its last note, which may be from an earlier divvyd, contain the text `topic`? */
 bool attempt_has_note(const struct job *j, const char *topic);

@@ -10,6 +10,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/ram_record.h"
 #include "host/cgroup/soft_memory.h"
+#include "daemon/jobs/notes/notes.h"
 
 #define SAMPLE_EVERY_US CLOCK_SECOND
 #define RETELL_FACTOR 2
@@ -48,14 +49,14 @@ void ram_growth_load(struct daemon *d)
     }
 }
 
-/* ---- the job's output ---- */
+/* ---- the job's note ---- */
 
 static void tell(const struct job *j, const char *event)
 {
     auto_free char *note =
         text_fmt(MARKER_JOB_NOTICE " %s. To reserve RAM from the start, use --mem", event);
     job_log(j, LOG_NOTE, "%s", event);
-    attempt_note(j, note);
+    job_add_note(j, (struct job_note){ .text = note, .topic = "ram" });
 }
 
 static void tell_reserved(const struct job *j)

@@ -2,8 +2,8 @@
  * ram_growth.h - follows the RAM use of jobs whose default RAM limit is soft.
  *
  * The use goes to the scheduler before it decides anything (core/sched/node/ram_growth.h). When a
- * job exceeds its limit, its reservation grows if it can, and its output says whether it did. The
- * output says so again only when that changes, or the reservation has doubled.
+ * job exceeds its limit, its reservation grows if it can, and a note says whether it did. The
+ * note is replaced only when that changes, or the reservation has doubled.
  *
  * The reservation is kept in the job directory (host/jobdir/ram_file.h), so it survives a restart
  * of divvyd, and the next attempt starts without it. Nothing here stops a job: the supervisor does

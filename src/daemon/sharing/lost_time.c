@@ -8,6 +8,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/notes/notes.h"
 
 #define SAMPLE_EVERY_US (CLOCK_SECOND / 4)
 
@@ -111,7 +112,7 @@ static void tell(const struct job *j, bool first)
     if (s->most_us + CLOCK_SECOND <= j->bound_us)
         text_add(&t, ", because its resources are reserved from then on");
     job_log(j, LOG_NOTE, "%s", t.buf);
-    attempt_note(j, t.buf);
+    job_add_note(j, (struct job_note){ .text = t.buf, .topic = "time_limit" });
 }
 
 static void grow(struct job *j, int64_t limit_us)

@@ -10,12 +10,13 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/sharing/mps_internal.h"
+#include "daemon/jobs/notes/notes.h"
 
 /* Long enough for a framework to start its workers, and to bridge the gap between two programs. */
 #define RECENT_US CLOCK_MINUTE
 /* The most clients that a job is assumed to start and lose between two readings. */
 #define BURST_CLIENTS 8
-#define FULL_TOPIC "MPS clients, so"
+#define FULL_TOPIC "mps_full"
 
 static bool is_task_of_array(const struct job *j)
 {
@@ -163,12 +164,12 @@ static bool lacked_room(const struct job *j, const struct server_use *use, uint3
 /* A script may ignore the failure of a process, and still exit with 0. */
 static void note_full(const struct job *j, uint32_t ordinal, uint32_t limit)
 {
-    if (j->state != JOB_RUNNING || attempt_has_note(j, FULL_TOPIC))
+    if (j->state != JOB_RUNNING || job_has_note(j, FULL_TOPIC))
         return;
-    auto_free char *text = text_fmt("gpu%" PRIu32 " is at its limit of %" PRIu32 " " FULL_TOPIC
+    auto_free char *text = text_fmt("gpu%" PRIu32 " is at its limit of %" PRIu32 " MPS clients, so"
                                     " further CUDA processes fail with error 808",
                                     ordinal, limit);
-    attempt_note(j, text);
+    job_add_note(j, (struct job_note){ .text = text, .topic = FULL_TOPIC });
 }
 
 static void check_server(struct daemon *d, struct mps_server *s, int64_t now_us)

@@ -10,6 +10,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/sharing/mps_servers.h"
+#include "daemon/jobs/notes/notes.h"
 
 /* How long a failure explains the exit of a job that was left running. */
 #define SURVIVOR_US CLOCK_MINUTE
@@ -17,7 +18,7 @@
 #define NOTICE_US (5 * CLOCK_SECOND)
 /* The XID that names the faulting process may be read this much after the server's report. */
 #define XID_DELAY_US (CLOCK_SECOND / 2)
-#define BYPASS_TOPIC "is not a client of the MPS server"
+#define BYPASS_TOPIC "mps_bypass"
 
 static bool is_launched(const struct job *j)
 {
@@ -124,7 +125,8 @@ static pid_t find_non_client(const struct job *j, const struct gpu_record *m,
 
 static char *bypass_text(const struct attempt_mps *s)
 {
-    return text_fmt("process %d " BYPASS_TOPIC " on gpu%u, so it takes turns with other jobs and "
+    return text_fmt("process %d is not a client of the MPS server on gpu%u, so it takes turns with "
+                    "other jobs and "
                     "has no compute limit; keep " MPS_PIPE_VARIABLE
                     " in its environment, and run it as the job's owner",
                     (int)s->non_client, s->non_client_ordinal);
@@ -135,10 +137,10 @@ static void report_bypass(struct job *j)
     auto_free char *text = bypass_text(&j->attempt->mps);
     j->attempt->mps.bypassed = true;
     api_job_changed(j->daemon->api, j->id);
-    if (attempt_has_note(j, BYPASS_TOPIC)) /* from an earlier divvyd, or for an earlier process */
+    if (job_has_note(j, BYPASS_TOPIC)) /* from an earlier divvyd, or for an earlier process */
         return;
     job_log(j, LOG_NOTE, "%s", text);
-    attempt_note(j, text);
+    job_add_note(j, (struct job_note){ .text = text, .topic = BYPASS_TOPIC });
 }
 
 /* A process must be on the GPU both before and after a client list that lacks it. */

@@ -18,6 +18,7 @@
 #include "daemon/jobs/stop.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/internal.h"
+#include "daemon/jobs/notes/notes.h"
 
 #define UNSENT                                                                                     \
     "; --recall-signal was not sent, because none of its processes on that GPU handles it"
@@ -111,7 +112,7 @@ void recall_withdraw(struct job *j, size_t index, bool returned)
                             " is no longer needed; the warning is withdrawn",
                  j->attempt->place.items[index].ordinal);
     job_log(j, LOG_NOTE, "%s", note);
-    attempt_note(j, note);
+    job_add_note(j, (struct job_note){ .text = note, .topic = "recall" });
     api_job_changed(j->daemon->api, j->id);
 }
 

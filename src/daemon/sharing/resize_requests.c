@@ -17,6 +17,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/internal.h"
+#include "daemon/jobs/notes/notes.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define GIB (UINT64_C(1) << 30)
@@ -175,7 +176,7 @@ bool resize_to_usage(struct job *j, uint64_t used_bytes)
                                    "for %s. On a full GPU it would be killed; request --gpu-mem %s",
                  old, size, size);
     job_log(j, LOG_NOTE, "share grown from %s to %s", old, size);
-    attempt_note(j, note);
+    job_add_note(j, (struct job_note){ .text = note, .topic = "share_grown" });
     job_notify(j, NOTIFICATION_MEMORY, note);
     return true;
 }

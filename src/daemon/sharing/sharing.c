@@ -16,13 +16,14 @@
 #include "daemon/sharing/shim_internal.h"
 #include "daemon/sharing/timeslice_setting.h"
 #include "core/messages/reason.h"
+#include "daemon/jobs/notes/notes.h"
 
 #define CHECK_US CLOCK_SECOND
 /* Timer tolerance. Snapshots taken for other reasons between two checks are skipped. */
 #define NEAR_US (CHECK_US / 20)
 /* Distinguishes the memory warning from other notes. */
 #define WARNING_TOPIC "unless it drops below"
-#define TOLERATED_TOPIC "while nothing else needs that memory"
+#define TOLERATED_TOPIC "share_exceeded"
 
 /* ---- observation ---- */
 
@@ -163,15 +164,15 @@ static void tolerate(struct job *j, struct sharing_job *s)
     AUTO(text) struct text t = TEXT_INIT;
     if (s->noted)
         withdraw_warning(j, s);
-    if (attempt_has_note(j, TOLERATED_TOPIC))
+    if (job_has_note(j, TOLERATED_TOPIC))
         return;
     text_add(&t, MARKER_JOB_NOTICE " is using ");
     text_add_size(&t, s->seat.held_bytes);
     text_addf(&t, " of gpu%u's memory with a share of ", s->ordinal);
     text_add_size(&t, s->seat.share_limit_bytes);
-    text_add(&t, "; it continues " TOLERATED_TOPIC);
+    text_add(&t, "; it continues while nothing else needs that memory");
     job_log(j, LOG_NOTE, "%s", t.buf);
-    attempt_note(j, t.buf);
+    job_add_note(j, (struct job_note){ .text = t.buf, .topic = TOLERATED_TOPIC });
 }
 
 static void end(struct job *j, const struct sharing_job *s)

@@ -11,9 +11,10 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/sharing/shim_internal.h"
+#include "daemon/jobs/notes/notes.h"
 
 /* Distinguishes this note from others. */
-#define NOTE_TOPIC "without the CUDA shim"
+#define NOTE_TOPIC "shim_bypass"
 
 /* An entry whose PID is not visible could be any process. */
 static bool may_be_listed(const struct shimdir_usage *ledger, pid_t pid)
@@ -89,20 +90,21 @@ char *shim_bypass_text(const struct job *j)
     const struct shim_bypass *b = confirmed_bypass(j);
     if (!b)
         return NULL;
-    return text_fmt("process %d uses gpu%" PRIu32 " " NOTE_TOPIC, (int)b->process.pid, b->ordinal);
+    return text_fmt("process %d uses gpu%" PRIu32 " without the CUDA shim", (int)b->process.pid,
+                    b->ordinal);
 }
 
 static void report(const struct job *j)
 {
     auto_free char *what = shim_bypass_text(j);
-    if (attempt_has_note(j, NOTE_TOPIC)) /* from an earlier divvyd */
+    if (job_has_note(j, NOTE_TOPIC)) /* from an earlier divvyd */
         return;
     auto_free char *note =
         text_fmt("%s, so the shim cannot limit it; check for another libcuda.so.1 in "
                  "LD_LIBRARY_PATH",
                  what);
     job_log(j, LOG_NOTE, "%s", what);
-    attempt_note(j, note);
+    job_add_note(j, (struct job_note){ .text = note, .topic = NOTE_TOPIC });
 }
 
 static void end(struct job *j, const struct shim_bypass *b)

@@ -32,7 +32,7 @@ struct shim_directory {
     uint32_t attempt;
     struct shim_share *shares; /* those that have been looked at */
     size_t share_count, share_alloc;
-    bool bypass_noted; /* in the job's output */
+    bool bypass_noted; /* in the job's notes */
 };
 
 struct shim_state {

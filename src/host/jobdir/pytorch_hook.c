@@ -97,10 +97,10 @@ static int add_file(int dir, const char *name, const char *text, struct err *e)
     return file_write_all(fd, text, strlen(text), e);
 }
 
-static int add_fifo(int dir, const char *name, uid_t owner, struct err *e)
+static int add_fifo(int dir, const char *name, mode_t mode, uid_t owner, struct err *e)
 {
     static const struct timespec unclaimed[2];
-    if (mkfifoat(dir, name, S_IRUSR) < 0 || utimensat(dir, name, unclaimed, 0) < 0 ||
+    if (mkfifoat(dir, name, mode) < 0 || utimensat(dir, name, unclaimed, 0) < 0 ||
         fchownat(dir, name, owner, (gid_t)-1, 0) < 0)
         return err_sys(e, "cannot create %s", name);
     return 0;
@@ -111,7 +111,7 @@ static int add_peaks(int dir, uid_t owner, struct err *e)
     int r = 0;
     for (size_t i = 0; r == 0 && i < PYTORCH_PEAKS_MAX; i++) {
         auto_free char *name = text_fmt(PEAKS_NAME, i);
-        r = add_fifo(dir, name, owner, e);
+        r = add_fifo(dir, name, S_IRUSR, owner, e);
     }
     return r;
 }
@@ -134,7 +134,7 @@ static int create_directory(const char *path, const struct jobdir_spec *s, struc
         return err_sys(e, "cannot open %.150s", path);
     r = add_file(dir, "sitecustomize.py", source, e);
     if (r == 0 && needs_trimming(s))
-        r = add_fifo(dir, "trim", s->uid, e);
+        r = add_fifo(dir, PYTORCH_HOOK_TRIM, S_IRUSR | S_IWUSR, s->uid, e);
     if (r == 0 && s->job.request.auto_mem)
         r = add_peaks(dir, s->uid, e);
     if (r == 0 && !own_search_path(s)[0] && !s->job.container.image)

@@ -10,19 +10,21 @@
  * supervise/container/python_path.h. It belongs to divvyd's user:
  *
  *     sitecustomize.py  a copy of the hook, so an upgrade does not affect a running job
- *     trim              if the cache is to be trimmed; the process that claims it tells the user
+ *     trim              if the cache is to be trimmed; carries the hook's note to the supervisor
  *     peaks-N           with auto; each process claims one. See core/sharing/pytorch_peaks.h
  *     path-was-empty    if the job had no PYTHONPATH of its own
  *
- * A regular file of the user could fill /run. So `trim` and `peaks-N` are FIFOs of the user, which
- * carry nothing but their times. A modification time of 0 means unclaimed. In `peaks-N`, it is the
- * reserved memory, and the access time is that of the tensors, both in MiB.
+ * A regular file of the user could fill /run. So `trim` and `peaks-N` are FIFOs of the user. The
+ * latter carry nothing but their times. The modification time is the reserved memory, or 0 while
+ * unclaimed, and the access time is the memory of the tensors, both in MiB.
  */
 #ifndef DIVVY_HOST_JOBDIR_PYTORCH_HOOK_H
 #define DIVVY_HOST_JOBDIR_PYTORCH_HOOK_H
 
 #include "core/sharing/pytorch_peaks.h"
 #include "host/jobdir/jobdir.h"
+
+#define PYTORCH_HOOK_TRIM "trim"
 
 /* Removes the hook of the job that submitted this one from PYTHONPATH. */
 void pytorch_hook_drop_inherited(char ***env);

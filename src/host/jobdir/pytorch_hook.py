@@ -19,7 +19,7 @@ EXIT_POLL_SECONDS = 0.01
 CAPTURE_MODE_RELAXED = 2
 PEAKS_FILES = 64
 SPARE_OBJECTS = 10000  # far more than a check creates
-NOTE = (b"divvy: PyTorch's cache outgrew this job's share of the GPU, so Divvy releases unused blocks. "
+NOTE = (b"PyTorch's cache outgrew this job's share of the GPU, so Divvy releases unused blocks. "
         b"To turn that off, submit with DIVVY_PYTORCH_HOOK=off.\n")
 
 
@@ -59,23 +59,6 @@ def mebibytes(sizes):
     return -(-max(sizes.values()) >> 20)
 
 
-def file_of(fd):
-    status = os.fstat(fd)
-    return status.st_dev, status.st_ino
-
-
-def writes_to(fd, file):
-    fcntl = sys.modules["fcntl"]
-    return file_of(fd) == file and fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_ACCMODE != os.O_RDONLY
-
-
-def descriptor_of(file):
-    """Jupyter's kernel and pytest redirect standard error, and keep a copy. One of ours would hold a pipe open."""
-    if quietly(writes_to, 2, file):
-        return 2
-    return next(fd for fd in map(int, os.listdir("/proc/self/fd")) if quietly(writes_to, fd, file))
-
-
 class Watcher:
     """The lock is held during each call into PyTorch, so whoever takes it knows that none is under way."""
 
@@ -85,7 +68,6 @@ class Watcher:
         from time import sleep
         self.lock, self.start_thread, self.sleep = RLock(), start_new_thread, sleep
         self.get_threshold, self.set_threshold = get_threshold, set_threshold
-        self.stderr = quietly(file_of, 2)
         self.cuda = self.pid = self.peaks = self.written = self.threshold = None
         self.thread_path = None  # in /proc, once the thread has run; empty if it is unknown
         self.stopped = self.told = False
@@ -235,11 +217,13 @@ class Watcher:
         self.written = times
 
     def tell(self):
-        """Only the job's first process does, and not into a file that has taken the place of standard error."""
+        """The supervisor makes a note of it. With both ends open, the write raises no SIGPIPE."""
         self.told = True
-        fd = descriptor_of(self.stderr)
-        claim("trim", (1, 1))
-        os.write(fd, NOTE)
+        fd = os.open(os.path.join(HERE, "trim"), os.O_RDWR | os.O_NONBLOCK)
+        try:
+            os.write(fd, NOTE)
+        finally:
+            os.close(fd)
 
 
 def restore_path():

@@ -15,8 +15,8 @@
 /* For all tasks together; 0: none. */
 struct jobdir_ram {
     uint64_t reserved_bytes;
-    uint64_t told_bytes; /* the reservation that the job's output named last */
-    bool told_borrowing; /* since then, the output has said that no more can be reserved */
+    uint64_t told_bytes; /* the reservation that the job's note named last */
+    bool told_borrowing; /* since then, the note has said that no more can be reserved */
 };
 
 /* Replaces the file atomically. On failure the old one stays. */

@@ -49,12 +49,18 @@ static int write_names(const struct jobdir_spec *s, int dir, struct err *e)
     return r < 0 ? r : write_file(dir, "group", groups, 0644, geteuid(), e);
 }
 
+static bool add_fifo(int dir, const char *name, mode_t mode, uid_t owner)
+{
+    return mkfifoat(dir, name, mode) == 0 && fchownat(dir, name, owner, (gid_t)-1, 0) == 0;
+}
+
 static int install_wrapper(const struct jobdir_spec *s, int jobdir, int dir, struct err *e)
 {
     auto_free char *spec = NULL;
-    if (mkdirat(dir, "bin", 0755) < 0 || symlinkat("/dev/null", dir, "alive") < 0 ||
-        mkfifoat(dir, CONTAINER_DIR_PODMAN_USED, 0) < 0 ||
-        fchownat(dir, CONTAINER_DIR_PODMAN_USED, s->uid, (gid_t)-1, 0) < 0)
+    if (mkdirat(dir, "bin", 0755) < 0 || symlinkat("/dev/null", dir, "alive") < 0)
+        return err_sys(e, "cannot write to %s", s->container_dir);
+    if (!add_fifo(dir, CONTAINER_DIR_PODMAN_USED, 0, s->uid) ||
+        !add_fifo(dir, CONTAINER_DIR_NOTES, S_IRUSR | S_IWUSR, s->uid))
         return err_sys(e, "cannot write to %s", s->container_dir);
     for (char **name = s->wrapped; name && *name; name++) {
         auto_free char *link = file_under("bin", *name);

@@ -6,6 +6,7 @@
  *   bin/                links to the wrapper (wrapper.h), first in the job's PATH
  *   spec.json           the wrapper's copy of the spec
  *   podman-used         a FIFO, which the wrapper makes readable when it runs podman
+ *   notes               a FIFO for the wrapper's notes (supervise/notes/note_pipes.h)
  *   alive               a link to /dev/null; a container with this device cannot start after the job
  *
  * A regular file of the user could fill /run, so spec.json is theirs only where ACLs are missing.
@@ -18,6 +19,7 @@
 #include "host/jobdir/jobdir.h"
 
 #define CONTAINER_DIR_PODMAN_USED "podman-used"
+#define CONTAINER_DIR_NOTES "notes"
 
 /* Creates it, if the spec names one. `jobdir` is the job directory. */
 int container_dir_create(const struct jobdir_spec *s, int jobdir, struct err *e);

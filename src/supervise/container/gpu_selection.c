@@ -124,7 +124,7 @@ static char **choose(char *const *gpus, char *const *names)
     return chosen;
 }
 
-static void narrow(char ***gpus, const char *list)
+static void narrow(char ***gpus, const char *list, char ***notes)
 {
     if (selects_all(list))
         return;
@@ -135,7 +135,8 @@ static void narrow(char ***gpus, const char *list)
         strv_free(*gpus);
         *gpus = chosen;
     } else if (**gpus) {
-        fprintf(stderr, "divvy: the container gets this job's GPUs instead of GPU %s\n", list);
+        strv_add_take(notes,
+                      text_fmt("the container gets this job's GPUs instead of GPU %s", list));
     }
 }
 
@@ -161,7 +162,7 @@ static char *to_uuids(const char *list, const char *bound, char *const *own)
     return text_take(&t);
 }
 
-char *gpu_selection_resolve(const struct gpu_selection *s, const char *uuids, const char *bound)
+char *gpu_selection_resolve(struct gpu_selection *s, const char *uuids, const char *bound)
 {
     AUTO(text) struct text t = TEXT_INIT;
     char **own = split(uuids), **gpus = split(uuids);
@@ -169,16 +170,15 @@ char *gpu_selection_resolve(const struct gpu_selection *s, const char *uuids, co
     while (list && text_starts(list, "all,"))
         list += strlen("all,");
     if (!*own && s->devices.len)
-        fputs(
-            "divvy: the container gets no GPU, because the job has none; submit it with --gpus 1\n",
-            stderr);
+        strv_add(&s->notes,
+                 "the container gets no GPU, because the job has none; submit it with --gpus 1");
     const char *current = getenv("CUDA_VISIBLE_DEVICES"); /* a step or a script may narrow it */
     bool indexed = bound && isdigit((unsigned char)bound[0]);
     auto_free char *named = current && indexed ? to_uuids(current, bound, own) : text_dup(current);
     if (!s->cuda && selects_all(list))
         list = current;
-    narrow(&gpus, text_same(list, current) ? named : list);
-    narrow(&gpus, text_same(s->cuda, current) ? named : s->cuda);
+    narrow(&gpus, text_same(list, current) ? named : list, &s->notes);
+    narrow(&gpus, text_same(s->cuda, current) ? named : s->cuda, &s->notes);
     size_t most = s->count ? s->count : SIZE_MAX;
     for (size_t i = 0; gpus[i] && i < most; i++) {
         auto_free char *index = text_fmt("%zu", find(own, gpus[i]));

@@ -15,6 +15,7 @@
 #include "supervise/container/docker.h"
 #include "supervise/container/gpu_selection.h"
 #include "supervise/container/podman_apptainer.h"
+#include "supervise/notes/note_pipes.h"
 
 #define BIN JOBDIR_CONTAINERS_SUFFIX "/bin"
 #define TASK_CGROUP "/payload/task-"
@@ -104,6 +105,13 @@ static void warn_outside(const char *why)
             why);
 }
 
+static void add_note(const struct call *c, char *take_text)
+{
+    auto_free char *text = take_text;
+    auto_free char *path = file_under(c->spec.container_dir, CONTAINER_DIR_NOTES);
+    note_pipe_send(path, text);
+}
+
 /* Runs the real program with the user's global options, and returns its output. */
 static char *query(const struct call *c, const char *verb, const char *format, char *operand)
 {
@@ -130,21 +138,22 @@ static char **add_user_options(struct call *c, char **at)
 {
     struct gpu_selection gpus = { .devices = TEXT_INIT };
     if (c->cgroup && has_flag(at, 'd', "--detach"))
-        fprintf(stderr,
-                "divvy: this detached container ends when the job ends; to keep the job "
-                "running, omit -d or end the script with '%s wait NAME'\n",
-                file_base_name(c->cmd[0]));
+        add_note(c, text_fmt("a detached container ends when the job ends; to keep the job "
+                             "running, omit -d or end the script with '%s wait NAME'",
+                             file_base_name(c->cmd[0])));
     for (struct runtime_option o; (o = read_option(at)).words; at += o.words) {
         if (c->cgroup && is_listed(o.name, overruled))
-            fprintf(stderr,
-                    "divvy: %s is ignored: the container has the job's limits and lifetime\n",
-                    o.name);
+            add_note(c, text_fmt("%s is ignored: the container has the job's limits and lifetime",
+                                 o.name));
         else if (!gpu_selection_read(&gpus, o.name, o.value))
             add_words(&c->cmd, at, at + o.words);
     }
     const char *bound = environment_find(c->spec.tasks[c->task].env, "CUDA_VISIBLE_DEVICES");
     auto_free char *visible = gpu_selection_resolve(&gpus, own_gpus(c), bound);
     auto_free char *capabilities = gpu_selection_capabilities(&gpus);
+    for (char **note = gpus.notes; note && *note; note++)
+        add_note(c, text_dup(*note));
+    strv_free(gpus.notes);
     text_done(&gpus.devices);
     environment_remove_prefix(c->env, "CUDA_VISIBLE_DEVICES=");
     if (visible)

@@ -10,7 +10,6 @@
 #include "base/cleanup.h"
 #include "core/job/job_umask.h"
 #include "host/snapshot/results.h"
-#include "supervise/output_file.h"
 #include "supervise/task_child.h"
 
 #define ANSWER_WAIT_MS 60000
@@ -102,16 +101,14 @@ int snapshot_keeper_start(const struct jobdir_spec *s, bool *later, struct err *
                    problem ? problem : "its file system does not answer");
 }
 
-void snapshot_keeper_finish(const struct jobdir_spec *s)
+char *snapshot_keeper_finish(const struct jobdir_spec *s)
 {
     if (keeper < 0)
-        return;
+        return NULL;
     (void)shutdown(keeper, SHUT_WR); /* fails only if it is gone */
     auto_free char *note = await_answer();
     (void)close(take_fd(keeper)); /* nothing was sent */
     if (!note)
         note = text_fmt("the job's new files may still be in its snapshot, %s", s->job.cwd);
-    text_make_printable(note);
-    if (note[0])
-        output_note_add(s, note);
+    return note[0] ? take_ptr(note) : NULL;
 }

@@ -17,7 +17,7 @@
  */
 int snapshot_keeper_start(const struct jobdir_spec *s, bool *later, struct err *e);
 
-/* Waits for the results, for a minute at most, and adds any note about them to the job's output. */
-void snapshot_keeper_finish(const struct jobdir_spec *s);
+/* Waits for the results, for a minute at most. Returns a note about them, or NULL. Caller frees. */
+char *snapshot_keeper_finish(const struct jobdir_spec *s);
 
 #endif

@@ -472,4 +472,4 @@ def test_the_pytorch_hook_trims_a_python_in_the_container(box, podman):
                     "--env", f"DIVVY_SIM={box.machine.folder}",
                     "--env", f"DIVVY_DRIVER_ROOT={box.machine.env['DIVVY_DRIVER_ROOT']}",
                     "--", PYTHON, "-c", code)
-    assert done.stdout == "4200\n" and done.stderr.count("divvy: PyTorch's cache outgrew") == 1
+    assert done.stdout == "4200\n" and box.divvy.notes(1).count("cache outgrew") == 1

@@ -127,7 +127,7 @@ def test_docker_run_gets_the_cgroup_and_the_gpus_of_its_job(box):
     assert f"--cgroup-parent=/{box.divvy.cgroup_name}/1.1/payload/task-0/job.slice" in words
     assert sum(word.endswith(("dst=/dev/nvidia0", "dst=/dev/nvidia1")) for word in words) == 1
     for notice in ("ends when the job ends", "-m is ignored", "--restart is ignored", "instead of GPU 7"):
-        assert notice in errors(done)
+        assert notice in box.divvy.notes(1) and notice not in errors(done)
     assert not list((box.divvy.root / "run/divvy/jobs").glob("*.containers"))
 
     (box.folder / "bin/nvidia-container-runtime-hook").symlink_to("docker")
@@ -167,7 +167,8 @@ def test_gpu_options_select_among_the_gpus_of_the_job(box):
     }
     for command, words in run_each(run, expected, "--gpus", "3").items():
         assert words[0] == f"visible={expected[command]}" and "-e" not in words, command
-    assert "the job has none" in errors(run("--", "docker", "run", "--gpus", "all", "image"))
+    run("--", "docker", "run", "--gpus", "all", "image")
+    assert "the job has none" in box.divvy.notes(2)
 
 
 def test_commands_written_for_a_terminal_run_in_a_batch_job(box):
@@ -208,4 +209,4 @@ def test_without_a_device_filter_the_hosts_indexes_become_the_containers(box):
     done = run("--gpus", "2", "--", "sh", "-c", "echo visible=$CUDA_VISIBLE_DEVICES; docker run image; "
                "docker run -e CUDA_VISIBLE_DEVICES image; CUDA_VISIBLE_DEVICES=1 docker run image")
     seen = [line.removeprefix("visible=") for line in done.stdout.splitlines() if line.startswith("visible=")]
-    assert seen == ["1,2", "0,1", "0,1", "0"] and "instead of" not in errors(done), done.stderr
+    assert seen == ["1,2", "0,1", "0,1", "0"] and "instead of" not in box.divvy.notes(2), done.stderr

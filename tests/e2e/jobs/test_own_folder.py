@@ -57,7 +57,7 @@ def test_the_submitted_text_runs_when_the_file_has_changed(box, here, changed):
         script.unlink()
     box.divvy.run("release", str(job))
     said = output(box, job)
-    assert said.startswith(f"divvy: {script} was changed or removed after it was submitted."), said
+    assert f"{script} was changed or removed after it was submitted." in box.divvy.notes(job) and "divvy: " not in said
     assert "cat: beside: No such file" in said and "BESIDE" not in said
 
 

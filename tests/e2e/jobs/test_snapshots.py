@@ -31,6 +31,11 @@ def finish(divvy, job):
     return divvy.run("logs", job).stdout
 
 
+def final_notes(divvy, job):
+    assert "divvy: " not in finish(divvy, job)
+    return divvy.notes(job)
+
+
 def snapshots(project):
     return [path for path in (project / ".divvy-snapshots").iterdir() if path.is_dir()]
 
@@ -108,14 +113,14 @@ def test_a_job_replaces_files_as_usual_but_never_an_edit(divvy, project):
                                 "rm runs; mkdir runs; echo new >runs/new\n"})
     job = submit(divvy, project, "--hold", "--", "sh", "train.sh")
     write(project, {"notes.md": "edited\n"})
-    log = finish(divvy, job)
+    notes = final_notes(divvy, job)
     [snapshot] = snapshots(project)
     assert remove(divvy, snapshot).returncode == 0
     beside = f"notes.md.snapshot-{snapshot.name}"
     expected = {"table.csv": "head\nrow\n", "best.pt": "better\n", "notes.md": "edited\n", beside: "first\njob\n",
                 "runs/old": "kept\n", "runs/new": "new\n"}
     assert {name: (project / name).read_text() for name in expected} == expected
-    assert beside in log
+    assert beside in notes
 
 
 @pytest.mark.slow
@@ -124,7 +129,7 @@ def test_a_job_that_renames_earlier_results_keeps_them(divvy, project):
     job = submit(divvy, project, "--", "sh", "-ec",
                  "mv log.1 log.2; mv log log.1; printf third >new; mv new log; mv runs runs.old; mkdir old\n"
                  "mv best.pt old; printf better >new; mv new best.pt; cp -r last.pt backup.pt")
-    assert "backup.pt is only a link" in finish(divvy, job)
+    assert "backup.pt is only a link" in final_notes(divvy, job)
     assert remove(divvy, *snapshots(project)).returncode == 0
     expected = {"log": "third", "log.1": "second", "log.2": "first", "runs.old/model": "earlier",
                 "old/best.pt": "good", "best.pt": "better", "last.pt": "last"}
@@ -148,9 +153,9 @@ def test_a_job_that_archives_earlier_results_keeps_them(divvy, project):
 @pytest.mark.slow
 def test_a_file_whose_link_was_moved_far_away_can_be_recovered(divvy, box, project):
     write(project, {"best.pt": "earlier"})
-    log = finish(divvy, submit(divvy, project, "--", "sh", "-c", 'mv best.pt "$0"; printf new >best.pt', box.folder))
+    notes = final_notes(divvy, submit(divvy, project, "--", "sh", "-c", 'mv best.pt "$0"; printf new >best.pt', box.folder))
     [snapshot] = snapshots(project)
-    assert f"only a link to {project}/best.pt was moved" in log and f"{snapshot}/replaced" in log
+    assert f"only a link to {project}/best.pt was moved" in notes and f"{snapshot}/replaced" in notes
     assert (snapshot / "replaced" / project.name / "best.pt").read_text() == "earlier"
 
 
@@ -223,7 +228,7 @@ def test_a_removed_file_does_not_return_while_the_job_runs(divvy, box, project):
     until((box.folder / "go.started").exists, "the job runs")
     finish(divvy, submit(divvy, project, "--", "true"))
     (box.folder / "go").touch()
-    assert f"stays in the project, such as {project}/stale.pt" in finish(divvy, job)
+    assert f"stays in the project, such as {project}/stale.pt" in final_notes(divvy, job)
     assert (project / "scores.csv").read_text() == "new\n"
     assert finish(divvy, submit(divvy, project, "--", "ls", "stale.pt")) == "stale.pt\n"
 

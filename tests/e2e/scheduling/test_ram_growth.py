@@ -64,13 +64,11 @@ class Server:
     def sleeper(self, gpus, mem):
         return self.submit(BEN, "--gpus", gpus, "--mem", mem, "--time", "1h", "--", "sleep", "600")
 
-    def notes(self):
-        log = self.work / "train.log"
-        lines = log.read_text().splitlines() if log.exists() else []
-        return [line for line in lines if line.startswith("divvy: this job exceeded")]
-
-    def await_notes(self, count):
-        return until(lambda: len(self.notes()) >= count and self.notes(), f"the job has been told {count} times")
+    def await_note(self, text="this job exceeded"):
+        until(lambda: text in self.divvy.notes(self.job), f"the job's note has '{text}'")
+        assert "exceeded" not in (self.work / "train.log").read_text()
+        [note] = self.divvy.notes(self.job).splitlines()
+        return note
 
     def await_oom_score(self, mib, score):
         pid = until(lambda: next(self.work.glob(f"{mib}.*"), None), "the job has its RAM").suffix[1:]
@@ -87,7 +85,7 @@ def test_the_job_is_told_the_newcomer_waits_and_the_job_finishes(box):
     server = Server(box)
     first = server.train(1300)
     event = "exceeded its default of 1.0 GiB of RAM, and now has 2.0 GiB reserved, charged as 2.00 GPUs"
-    assert server.await_notes(1) == [f"divvy: this job {event}. To reserve RAM from the start, use --mem"]
+    assert server.await_note() == f"this job {event}. To reserve RAM from the start, use --mem"
     assert f"job {first} of nobody: {event}" in server.divvy.said()
     assert server.reserved() == 2 * GIB and server.divvy.show(first)["counts_as_ppm"] == 2000000
 
@@ -109,7 +107,7 @@ def test_the_job_is_told_the_newcomer_waits_and_the_job_finishes(box):
 def test_the_reservation_survives_a_crash_and_ends_with_the_attempt(box):
     server = Server(box)
     first = server.train(1100, kind="shared")
-    server.await_notes(1)
+    server.await_note()
     second = server.sleeper("3", "2750M")
     server.use(1)
     until(lambda: any(server.work.glob("1.*")), "the job has released its RAM")
@@ -123,7 +121,7 @@ def test_the_reservation_survives_a_crash_and_ends_with_the_attempt(box):
     server.divvy.run("requeue", first)
     until(lambda: server.divvy.show(first)["attempt"] == 2, "the job runs again")
     server.divvy.wait_state(second, "running")
-    assert server.reserved() == GIB and len(server.notes()) == 1
+    assert server.reserved() == GIB and server.divvy.notes(server.job) == ""
 
 
 @pytest.mark.slow
@@ -132,7 +130,7 @@ def test_ram_that_cannot_be_reserved_is_not_given_away_either(box):
     neighbor = server.sleeper("1", "3G")
     server.divvy.wait_state(neighbor, "running")
     first = server.train(1300)
-    assert "no more can be reserved now; it is stopped if the host runs short" in server.await_notes(1)[0]
+    server.await_note("no more can be reserved now; it is stopped if the host runs short")
     assert server.reserved() == GIB
     server.await_oom_score(1300, 1000)
     newcomer = server.sleeper("1", "100M")
@@ -142,7 +140,7 @@ def test_ram_that_cannot_be_reserved_is_not_given_away_either(box):
     assert "of the machine's memory" in server.why(newcomer)
 
     server.divvy.run("cancel", neighbor)
-    assert "now has 2.0 GiB reserved" in server.await_notes(2)[1]
+    server.await_note("now has 2.0 GiB reserved")
     server.await_oom_score(1300, 0)
     server.divvy.wait_state(newcomer, "running")
     assert server.divvy.show(first)["state"] == "running"
@@ -152,7 +150,7 @@ def test_ram_that_cannot_be_reserved_is_not_given_away_either(box):
 def test_the_tasks_of_a_job_count_together(box):
     server = Server(box, "sharing: {gpus: without_mig}\n")
     server.train(1100, "--tasks", "2", "--gpu-mem", "20G")
-    assert "its default of 2.0 GiB" in server.await_notes(1)[0]
+    server.await_note("its default of 2.0 GiB")
     until(lambda: server.reserved() == 3 * GIB, "the reservation covers both tasks")
 
 
@@ -163,7 +161,7 @@ def test_the_page_cache_is_not_reserved(box):
                            "truncate -s 1300M data && cat data >/dev/null && touch read && sleep 600")
     until((server.work / "read").exists, "the job has read its data")
     server.train(1100)
-    server.await_notes(1)  # by now, the reader has been sampled too
+    server.await_note()  # by now, the reader has been sampled too
     assert server.divvy.show(reader)["needs_mem_bytes"] == GIB
     server.divvy.wait_state(server.sleeper("1", "1G"), "running")
 
@@ -176,6 +174,6 @@ def test_a_personal_queue_reserves_whatever_a_job_uses(box):
     server.submit = lambda _, *words: server.divvy.submit(*words, cwd=server.work)
     server.divvy.wait_state(server.sleeper("1", "3G"), "running")
     server.train(1100)
-    assert "now has 2.0 GiB reserved" in server.await_notes(1)[0]
+    server.await_note("now has 2.0 GiB reserved")
     server.await_oom_score(1100, 0)
     assert "of the machine's memory" in server.why(server.sleeper("1", "100M"))

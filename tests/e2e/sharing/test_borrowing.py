@@ -60,7 +60,7 @@ def test_a_borrower_that_returns_memory_in_time_goes_on(box, mechanism):
 
     borrower.free(block)
     waiter.reach("running")
-    borrower.await_output("has returned enough")
+    gpu.until(lambda: "has returned enough" in gpu.divvy.notes(borrower.id), "it has a note")
     if mechanism != "polling":
         assert borrower.try_allocate("4G") is None, "that is guaranteed to the other job, which has not used it yet"
     waiter.allocate("9G")
@@ -189,7 +189,7 @@ def test_a_warning_is_withdrawn_when_the_need_goes_away(box):
         gpu.until(lambda: (borrower.show()["reason"] is not None) == expected, f"warned is {expected}")
     gpu.divvy.run("hold", waiter.id)
     warned(False)
-    borrower.await_output("the warning is withdrawn")
+    gpu.until(lambda: "the warning is withdrawn" in gpu.divvy.notes(borrower.id), "it has a note")
     gpu.divvy.run("release", waiter.id)
     warned(True)
     gpu.divvy.run("change", waiter.id, "--gpu-mem", "12G")

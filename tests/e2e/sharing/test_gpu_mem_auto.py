@@ -24,7 +24,7 @@ def test_a_task_that_outgrows_the_measured_size_runs_again_before_its_siblings(b
     complete(box, 2)
     assert (divvy.show(5)["state"], requested_gib(divvy, 5)) == ("pending", 0)
     complete(box, 4)
-    until(lambda: "running again on a whole GPU" in (box.folder / "out-3").read_text(), "the log has a note")
+    until(lambda: "running again on a whole GPU" in divvy.notes(3), "it has a note")
     again = complete(box, 3, attempt=2)
     assert again["addresses"] == ["gpu0"] and "retried" not in again
     assert "CUDA_ERROR_OUT_OF_MEMORY" in (box.folder / "out-3").read_text()

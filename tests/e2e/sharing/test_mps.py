@@ -218,8 +218,8 @@ def test_an_interactive_job_keeps_its_shell_and_gets_a_new_server(box: harness.B
 def test_a_process_that_is_not_a_client_is_reported(box: harness.Box) -> None:
     site = Site(box)
     good, job = site.submit(), site.submit(script=f"exec env -u CUDA_MPS_PIPE_DIRECTORY {PROBE}")
-    until(lambda: site.refresh() and "is not a client of the MPS server on gpu0" in site.output(job),
-          "the job's output reports it", every=0.1)
+    until(lambda: site.refresh() and "is not a client of the MPS server on gpu0" in site.divvy.notes(job),
+          "a note reports it", every=0.1)
     assert "is not a client" in site.divvy.show(job)["reason"]
     assert not site.divvy.show(good)["reason"] and not site.output(good)
 
@@ -359,9 +359,9 @@ def test_a_job_that_is_refused_between_two_readings_waits_for_room(box):
     quick = site.submit(script="exit 1")  # all that divvyd sees of a launcher that gives up at once
     until(lambda: (shown := site.divvy.show(quick))["attempt"] and shown["state"] in ("pending", "failed"), "it fails")
     assert "near its limit of 48 MPS clients" in " ".join(site.divvy.run("why", quick).stdout.split())
-    assert "808" not in site.output(many)
+    assert "808" not in site.divvy.notes(many)
     (box.folder / "more").touch()
-    until(lambda: site.refresh() and "further CUDA processes fail with error 808" in site.output(many), "it gets a notice")
+    until(lambda: site.refresh() and "further CUDA processes fail with error 808" in site.divvy.notes(many), "it gets a notice")
     site.divvy.run("cancel", many)
     shown = site.divvy.wait(quick)
     assert (shown["state"], shown["attempt"]) == ("failed", 2), "with room, a failure is its own"

@@ -10,7 +10,7 @@ from queries import look
 
 ANNA = 23471
 PYTHON = "/usr/bin/python3"
-NOTE = "divvy: PyTorch's cache outgrew"
+NOTE = "PyTorch's cache outgrew"
 # Runs batches of the given sizes, and ends when the file "end-JOB" exists.
 TRAIN = """import os, sys, torch
 from torch.cuda import step, wait, wait_for_checks
@@ -59,7 +59,8 @@ def test_three_jobs_whose_tensors_fit_their_shares_complete(box):
     for _ in range(3):
         jobs.append(train(box, "7G", *VARYING))
         output = trained(box, jobs[-1])
-        assert "cached 4600" in output and output.count(NOTE) == 1
+        assert "cached 4600" in output and "divvy: " not in output
+        until(lambda: NOTE in divvy.notes(jobs[-1]), "it has a note")
     assert [complete(box, job)["attempt"] for job in jobs] == [1, 1, 1]
     until(lambda: not list(divvy.root.glob("run/divvy/jobs/*.python")), "the hook's directories are removed")
 
@@ -71,7 +72,8 @@ def test_three_jobs_whose_tensors_fit_their_shares_complete(box):
 def test_auto_sizes_by_the_tensors_also_after_a_restart(box, words, advice):
     divvy = serve(box)
     train(box, "auto", *words, options=["--array", "1-2"])
-    assert NOTE not in trained(box, 1)
+    trained(box, 1)
+    assert NOTE not in divvy.notes(1)
     divvy.kill()
     divvy.start()
     complete(box, 1)

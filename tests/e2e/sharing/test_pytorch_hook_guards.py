@@ -28,7 +28,7 @@ def python(box):
     hook.mkdir()
     shutil.copy(harness.PROGRAMS / "pytorch_hook.py", hook / "sitecustomize.py")
     for name in "trim", "peaks-0", "peaks-1":
-        os.mkfifo(hook / name, 0o400)
+        os.mkfifo(hook / name, 0o600 if name == "trim" else 0o400)
         os.utime(hook / name, (0, 0))
     mock_torch.install(box.folder)
     box.machine.up("rtx4090:1")
@@ -54,7 +54,9 @@ def test_it_trims_on_the_gpu_that_has_the_cache_and_tells_the_job_once(box, pyth
         init(), overflow(), overflow()
         assert [call for call in calls if call != "stats"][:2] == ["set_device 1", "empty_cache"]
         assert list(torch.cuda.blocks) == [4100 << 20] and "torch.distributed" not in sys.modules"""
-    assert python(code).stderr.count("divvy: PyTorch's cache outgrew") == 1
+    with open(box.folder / "hook/trim", "rb", opener=lambda path, flags: os.open(path, flags | os.O_NONBLOCK)) as notes:
+        assert python(code).stderr == ""
+        assert notes.read().count(b"PyTorch's cache outgrew") == 1
     assert python(code).stderr == ""
     assert [tensors for tensors, _ in peaks(box)] == [4100, 4100]
 
@@ -168,7 +170,7 @@ def test_its_thread_uses_the_relaxed_capture_mode(python):
 def test_its_failures_do_not_reach_the_program(python, fault):
     done = python(f"{fault}; torch.cuda.init(); step(4000), step(4100), time.sleep(0.3)\n"
                   "torch.cuda.CUDAGraph().capture_begin()")
-    assert not [line for line in done.stderr.splitlines() if not line.startswith("divvy: ")]
+    assert done.stderr == ""
 
 
 def test_an_unknown_release_is_left_alone(box, python):
@@ -180,11 +182,6 @@ def test_an_unknown_release_is_left_alone(box, python):
 def test_its_note_does_not_go_into_a_file_of_the_program(box, python):
     python("os.close(2); data = open('data', 'w'); assert data.fileno() == 2; init(), overflow()")
     assert (box.folder / "data").read_text() == ""
-
-
-def test_its_note_reaches_the_job_from_a_kernel_that_redirects_standard_error(python):
-    done = python("reader = open('/dev/stderr'); copy = os.dup(2); os.dup2(os.pipe()[1], 2); init(), overflow()")
-    assert done.stderr.count("divvy: PyTorch's cache outgrew") == 1
 
 
 def test_the_switch_works_inside_a_job(python):

@@ -82,8 +82,8 @@ def test_the_limit_grows_while_a_neighbor_is_busy_and_the_job_is_told_once(box):
     server.divvy.wait_state(neighbor, "cancelled")
     server.run_for(4)
     assert server.hours(job) == about(16)
-    output = server.await_text(f"{job}.out", "its time limit of 12h grows by the time that it loses, to at most 1d12h")
-    assert output.count("divvy:") == 1
+    assert "its time limit of 12h grows by the time that it loses, to at most 1d12h" in server.divvy.notes(job)
+    assert "divvy:" not in server.await_text(f"{job}.out", "")
     server.divvy.run("requeue", job)
     until(lambda: server.divvy.show(job)["attempt"] == 2, "the job runs again")
     assert (server.hours(job), server.hours(job, "extended_us"), server.hours(job, "bound_us")) == (12, 0, 36)
@@ -196,6 +196,6 @@ def test_growth_ends_before_a_window_that_the_stated_limit_allows(box, window):
     if window == "booking":
         server.divvy.run("book", "--gpus", "1", "--from", when, "--time", "1h")
     server.with_load(100, "--time", "1m")
-    server.await_text(f"{job}.out", "it cannot grow further, because its resources are reserved from then on")
+    until(lambda: look(server.divvy) and "further, because its resources are reserved" in server.divvy.notes(job), "it is told")
     shown = server.divvy.show(job)
     assert (shown["start_wall_us"] + shown["limit_us"]) / 10 ** 6 == pytest.approx(start - 1, abs=1.1)

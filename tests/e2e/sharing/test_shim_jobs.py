@@ -143,7 +143,7 @@ def test_requiring_the_shim_overrides_the_option_of_pending_jobs(box):
     for one in job, changed:
         divvy.wait_state(one, "running")
         assert total_seen(inside(divvy, one, PROBE, "--json").stdout) == 6 * GIB
-    until(lambda: "divvy: --no-shim is ignored" in divvy.run("logs", job).stdout, "its output says so")
+    until(lambda: "--no-shim is ignored" in divvy.notes(job), "a note says so")
 
 
 def test_frameworks_are_configured_for_a_gpu_of_the_size_of_the_share(box):
@@ -300,7 +300,7 @@ def test_a_process_that_bypasses_the_shim_is_found(box, policy):
     job = hold(divvy, before=("env", f"LD_LIBRARY_PATH={box.folder}/compat"))
     reason = until(lambda: after_a_check(job)["reason"], "the process is reported")
     assert "gpu0 without the CUDA shim" in reason
-    until(lambda: "gpu0 without the CUDA shim" in divvy.run("logs", job).stdout, "the job's output says so")
+    until(lambda: "gpu0 without the CUDA shim" in divvy.notes(job), "a note says so")
     if policy == "end":
         end = divvy.wait(job)
         assert (end["state"], end["reason_code"]) == ("cancelled", "shim_bypassed")
@@ -309,7 +309,7 @@ def test_a_process_that_bypasses_the_shim_is_found(box, policy):
         divvy.start()
         until(lambda: after_a_check(job)["reason"] == reason, "the next divvyd finds it too")
         assert (after_a_check(job)["state"], divvy.show(job)["sharing"]) == ("running", "shared, cooperative")
-        assert divvy.run("logs", job).stdout.count("without the CUDA shim") == 1
+        assert divvy.notes(job).count("without the CUDA shim") == 1
     shown = after_a_check(fair)
     assert (shown["state"], shown["reason"], shown["sharing"]) == ("running", None, "shared, shim")
 

@@ -20,7 +20,7 @@ def await_end(gpu, job):
 
 def exceed(gpu, job, size):
     job.allocate(size)
-    until(lambda: gpu.advance(1) or CONTINUES in job.read("out"), "the job is told that it may continue")
+    until(lambda: gpu.advance(1) or CONTINUES in gpu.divvy.notes(job.id), "the job is told that it may continue")
 
 
 def submit_late_allocation(box, size, *options, then="", **who):
@@ -44,7 +44,7 @@ def test_a_job_uses_what_its_owners_other_job_leaves_free(box):
     gpu.restart()
     pass_grace_period(gpu)
     assert [job.show()["state"] for job in (small, large, waiting)] == ["running", "running", "pending"]
-    assert large.read("out").count(CONTINUES) == 1 and "killed" not in large.read("out")
+    assert gpu.divvy.notes(large.id).count(CONTINUES) == 1 and "divvy: " not in large.read("out")
 
 
 @pytest.mark.slow

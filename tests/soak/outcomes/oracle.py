@@ -14,6 +14,7 @@ CPU_AT_REST, CPU_AT_WORK = 0.05, 0.3  # of one CPU
 LOG_LINES_AT_REST = 5
 SIGNAL_SECONDS = 1  # from the decision to stop a program until it notes that; a waiting job may start or leave meanwhile
 STOP_WORDS = "(?:stopped|killed|terminated|preempted)"
+STOP_OR_WARNING = re.compile(r"being stopped|was killed|will be (?:killed|terminated)|warning for this job|has been idle")
 USABLE = 0.9  # of a GPU's memory
 
 
@@ -222,6 +223,15 @@ def every_stop_is_explained(record: Record) -> Iterator[Finding]:
         explained[key] = explained.get(key, 0) + 1
         if len(notices(record, work, run.job_id)) < explained[key]:
             yield Finding("stop missing from the output or the log", work.name, run.start, run.stopped)
+    yield from _outputs_have_no_advice(record)
+
+
+def _outputs_have_no_advice(record: Record) -> Iterator[Finding]:
+    """The file of an interactive job also has the messages of `divvy run` itself."""
+    for job in record.jobs.values():
+        for line in re.findall(r"^divvy: (.*)", job.output or "", re.MULTILINE):
+            if not job.interactive and not STOP_OR_WARNING.search(line):
+                yield Finding("advice in the output", job.name, job.submitted, detail=line)
 
 
 # ---- 4 ----

@@ -6,6 +6,7 @@
 #include "client/render/load_view.h"
 #include "client/render/queue_view.h"
 #include "cmd/divvy/jobs/array_summary.h"
+#include "cmd/divvy/sweep/note_groups.h"
 #include "cmd/divvy/sweep/results_export.h"
 #include "cmd/divvy/sweep/results_table.h"
 
@@ -47,6 +48,9 @@ static int summarize(const struct session *s, struct client *c, const struct swe
         return r;
     if (doubtful.len)
         subcommand_note("%s", doubtful.buf);
+    AUTO(note_groups) struct note_groups notes = { .items = NULL };
+    note_groups_add_sweep(&notes, c, sweep);
+    note_groups_report(&notes); /* scripts read the summary */
     array_summary(c, sweep, sweep->of_batch || has_params, &s->screen, t);
     if (sweep->of_batch)
         return 0;

@@ -191,14 +191,6 @@ static void report_unnamed(const struct wait_call *call)
         subcommand_note("%zu more have not ended", call->unfinished - FAILURES_NAMED);
 }
 
-static void report_notes(const struct note_groups *notes)
-{
-    for (size_t i = 0; i < notes->count; i++) {
-        auto_free char *line = note_group_line(&notes->items[i]);
-        subcommand_note("%s", line);
-    }
-}
-
 /* True for the last task of an array that is waited for as a whole. */
 static bool ends_array(const struct job_id_arg *id, const struct job_view *v)
 {
@@ -248,7 +240,7 @@ static int wait_all(const struct session *s, struct client *c, struct wait_call 
         status = status == STATUS_OK ? one : status;
     }
     report_unnamed(&call);
-    report_notes(&call.notes);
+    note_groups_report(&call.notes);
     note_groups_done(&call.notes);
     json_decref(call.errors);
     text_done(&call.reported);

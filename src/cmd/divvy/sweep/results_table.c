@@ -177,11 +177,10 @@ static void draw_errors(const struct sweep *s, const struct task_results *l, siz
                   s->id, s->of_batch ? " --sweep --failed" : " --failed");
 }
 
-static void draw_notes(const struct task_results *l, struct text *out)
+static void draw_notes(struct client *c, const struct sweep *s, struct text *out)
 {
     AUTO(note_groups) struct note_groups notes = { .items = NULL };
-    for (const struct task_result *r = l->items; r < l->items + l->count; r++)
-        note_groups_add(&notes, job_label_of(r->id, r->array_id, r->array_index), r->notes, true);
+    note_groups_add_sweep(&notes, c, s);
     for (size_t i = 0; i < notes.count; i++) {
         auto_free char *line = note_group_line(&notes.items[i]);
         text_addf(out, "%s%s\n", i ? "" : "\n", line);
@@ -204,7 +203,7 @@ int results_table_draw(struct client *c, const struct sweep *s, const struct scr
     if (rows < s->count)
         text_addf(out, "For the other %zu tasks: divvy show --csv %" PRIu64 "\n", s->count - rows,
                   s->id);
-    draw_notes(&l, out);
+    draw_notes(c, s, out);
     r = sweep_add_maybe_short(c, s, &doubtful, e);
     if (doubtful.len)
         text_addf(out, "%s.\n", doubtful.buf);

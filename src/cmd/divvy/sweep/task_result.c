@@ -20,7 +20,6 @@
 void task_result_done(struct task_result *r)
 {
     json_decref(r->params);
-    json_decref(r->notes);
     free(r->name);
     free(r->output);
     free(r->last_line);
@@ -121,7 +120,6 @@ void task_result_make(const struct job_view *v, struct task_result *ret)
         .duration_us = started ? MAX_OF(end_us - v->start_wall_us, 0) : -1,
         .gpu_mem_peak_bytes = v->exit.gpu_mem_peak_bytes,
         .params = json_incref(json_object_get(v->json, "params")),
-        .notes = json_incref(v->notes),
         .name = job_name_in_full(v),
         .reason = reason_of(v),
     };

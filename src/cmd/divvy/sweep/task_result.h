@@ -22,7 +22,6 @@ struct task_result {
     int64_t duration_us;         /* of its latest attempt, so far; -1: it has not started */
     uint64_t gpu_mem_peak_bytes; /* 0: not known */
     json_t *params;              /* an object of strings; may be NULL */
-    json_t *notes;               /* as in job_view */
     char *name;                  /* with its values or arguments */
     char *output;                /* the path of its log */
     char *last_line;

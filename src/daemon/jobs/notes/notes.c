@@ -55,3 +55,16 @@ void job_import_notes(const struct job *j, int dir)
     if (changed)
         save(j, notes);
 }
+
+static void advise(const struct job *j, const char *text)
+{
+    job_add_note(j, (struct job_note){ .text = text });
+}
+
+void job_add_launch_notes(const struct job *j)
+{
+    if (j->request.no_shim && j->attempt->place.count && j->attempt->place.items[0].shim)
+        advise(j, "--no-shim is ignored, because this server now requires the CUDA shim");
+    if (j->auto_rerun && j->request.auto_mem)
+        advise(j, "the size from --gpu-mem auto was too small; running again on a whole GPU");
+}

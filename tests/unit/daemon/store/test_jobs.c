@@ -8,6 +8,8 @@
 
 #include "daemon/store/db.h"
 #include "lib/store_dir.h"
+#include "core/job/output/job_notes.h"
+#include "daemon/store/history/job_notes.h"
 
 struct seen {
     size_t count;
@@ -112,6 +114,30 @@ static void ids_rise_and_are_never_used_again(void **state)
     s = open_store();
     ok(store_begin(s, &err));
     assert_true(add_job(s, "c") > second);
+    store_close(s);
+}
+
+static size_t count_notes(struct store *s, uint64_t id, uint32_t attempt)
+{
+    auto_json json_t *notes = store_job_notes(s, id, attempt);
+    return json_array_size(notes);
+}
+
+static void notes_belong_to_one_attempt_and_go_with_their_job(void **state)
+{
+    (void)state;
+    struct store *s = open_store();
+    auto_json json_t *notes = json_array();
+    assert_true(job_notes_add(notes, (struct job_note){ .text = "advice" }));
+    ok(store_begin(s, &err));
+    uint64_t live = add_job(s, "a"), ended = add_job(s, "b");
+    ok(store_set_job_notes(s, live, 1, notes, &err));
+    ok(store_set_job_notes(s, ended, 1, notes, &err));
+    ok(store_set_state(s, ended, JOB_CANCELLED, JOB_PENDING, "", noon, &err));
+    assert_int_equal(store_prune(s, later(1), 10, &err), 1);
+    assert_int_equal(count_notes(s, live, 1), 1);
+    assert_int_equal(count_notes(s, live, 2), 0);
+    assert_int_equal(count_notes(s, ended, 1), 0);
     store_close(s);
 }
 
@@ -409,6 +435,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         STORY(a_job_round_trips),
         STORY(ids_rise_and_are_never_used_again),
+        STORY(notes_belong_to_one_attempt_and_go_with_their_job),
         STORY(reserved_ids_are_skipped),
         STORY(a_clock_jump_prunes_no_job_of_this_boot),
         STORY(an_attempt_is_stored_from_placement_to_exit),
