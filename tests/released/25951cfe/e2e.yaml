@@ -322,3 +322,8 @@
   cause: The clause of a cancellation has the new key text, for its purpose.
   replace:
     - [test_why, '{"code": "cancelled", "user": ME}', '{"code": "cancelled", "user": ME, "text": None}']
+
+- class: corrected
+  cause: Divvy's advice changed the output of jobs that completed. It is now in the job's notes.
+  replace:
+    - [test_own_folder, 'said.startswith(f"divvy: {script} was changed or removed after it was submitted."), said', 'f"{script} was changed or removed after it was submitted." in str(box.divvy.show(job).get("notes")) and "divvy: " not in said']

@@ -175,3 +175,15 @@
   cause: The clause of a cancellation has the new key text, for its purpose.
   replace:
     - [test_why, '{"code": "cancelled", "user": ME}', '{"code": "cancelled", "user": ME, "text": None}']
+
+- class: corrected
+  cause: Divvy's advice changed the output of jobs that completed. It is now in the job's notes.
+  replace:
+    - [test_shim_jobs, '"divvy: --no-shim is ignored" in divvy.run("logs", job).stdout, "its output', '"--no-shim is ignored" in str(divvy.show(job).get("notes")), "a note']
+    - [test_shim_jobs, 'shim" in divvy.run("logs", job).stdout, "the job''s output', 'shim" in str(divvy.show(job).get("notes")), "a note']
+    - [test_shim_jobs, 'divvy.run("logs", job).stdout.count("without', 'str(divvy.show(job).get("notes")).count("without']
+    - [test_mps, 'server on gpu0" in site.output(job)', 'server on gpu0" in str(site.divvy.show(job).get("notes"))']
+    - [test_mps, 'error 808" in site.output(many)', 'error 808" in str(site.divvy.show(many).get("notes"))']
+    - [test_borrowing, 'borrower.await_output("has returned enough")', 'gpu.until(lambda: "has returned enough" in str(gpu.divvy.show(borrower.id).get("notes")), "it has a note")']
+    - [test_borrowing, 'borrower.await_output("the warning is withdrawn")', 'gpu.until(lambda: "the warning is withdrawn" in str(gpu.divvy.show(borrower.id).get("notes")), "it has a note")']
+    - [test_own_folder, 'said.startswith(f"divvy: {script} was changed or removed after it was submitted."), said', 'f"{script} was changed or removed after it was submitted." in str(box.divvy.show(job).get("notes")) and "divvy: " not in said']
