@@ -48,6 +48,7 @@ BLOCKS = {
     "--freeze": "needs a repository; tests/e2e/freeze/test_freeze.py runs this block",
     "git worktree add": "the same",
     ".divvy-snapshots": "needs a snapshot; tests/e2e/jobs/test_snapshots.py runs this block",
+    r"\.divvy-snapshots/": "needs committed links; tests/e2e/jobs/test_snapshot_safety.py runs these blocks",
     "debugpy": "waits for an editor",
     "conda activate": "needs conda, which no package of Debian has",
     "--container": "needs an image from the internet; tests/e2e/containers/test_container.py has one of its own",

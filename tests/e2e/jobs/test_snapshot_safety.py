@@ -1,9 +1,11 @@
 """A snapshot destroys no file and hides no data: not with git, after a power cut, or on a full disk."""
 import os
+import re
 import shutil
 
 import pytest
 
+import harness
 import loop_disk
 from git_projects import git, repository, write
 from harness import until
@@ -99,6 +101,36 @@ def test_git_records_the_contents_of_a_tracked_file_that_a_job_has_replaced(divv
     finish()
     assert git(project, "status", "--porcelain") == ""
     assert (project / "paper.tex").stat().st_nlink == 1
+
+
+def test_the_commands_of_the_manual_repair_committed_links(divvy, project):
+    page = (harness.SOURCE / "docs/reference/snapshot-option.md").read_text()
+    repair, history, remove = re.findall(r"```sh\n(.*?)```", page, re.S)
+
+    def shell(script):
+        return harness.run("bash", "-ec", script, cwd=project, env=divvy.env).stdout
+
+    (project / "mine").symlink_to("/srv/data")
+    commit(project)
+    assert shell(repair + history) == ""
+    run(divvy, project, "true")
+    tree = only_snapshot(project) / "tree" / project.name
+    links = {"data": f"/.{project}/data", "lib/run [1]": tree / "lib/run [1]", "outputs": tree / "outputs"}
+    for name, target in links.items():
+        (project / name).symlink_to(target)
+    commit(project)
+    for name in links:
+        (project / name).unlink()
+    results = {f"{name}/best.pt": "weights" for name in links}
+    write(project, results)
+
+    assert shell(history).splitlines()[1:] == [f"A\t{name}" for name in links]
+    assert shell(repair).splitlines() == [f"remove '{name}'" for name in links]
+    git(project, "commit", "-m", "repair")
+    git(project, "reset", "--hard")
+    shell(remove)
+    assert contents(project, results) == results and not tree.exists()
+    assert git(project, "ls-files", "mine") == "mine\n"
 
 
 def test_a_new_version_that_its_owner_renames_during_the_sweep_is_kept(divvy, box, project):
