@@ -7,7 +7,7 @@ programs. In the stored texts, /box is the Box and /programs the directory of th
 import pathlib
 import re
 import shutil
-import sys
+import venv
 
 import harness
 
@@ -34,8 +34,7 @@ def slurm_node(box):
 def ide_environment(box):
     """A home directory with a Python environment, and mocks of ipykernel and OpenSSH."""
     programs = box.folder / "venv/bin"
-    programs.mkdir(parents=True)
-    (programs / "python3").symlink_to(sys.executable)
+    venv.create(programs.parent, symlinks=True)
     (programs / "ipykernel.py").touch()
     for name, script in ("sshd", "exit 1"), ("ssh-keygen", 'while [ "$1" != -f ]; do shift; done; touch "$2"'):
         (programs / name).write_text(f"#!/bin/sh\n{script}\n")

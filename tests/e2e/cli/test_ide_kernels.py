@@ -2,17 +2,17 @@
 import json
 import pathlib
 import subprocess
-import sys
 
 import pytest
+
+import bare_python
 
 
 @pytest.fixture
 def ide(box, divvy):
     """Runs `divvy ide` in the environment `project/.venv`, which has a module named ipykernel."""
     venv = box.folder / "My Project/.venv"
-    (venv / "bin").mkdir(parents=True)
-    (venv / "bin/python3").symlink_to(sys.executable)
+    bare_python.create(venv)
     (venv / "ipykernel.py").touch()
     env = {"HOME": str(box.folder), "PATH": f"{venv}/bin:{divvy.env['PATH']}", "PYTHONPATH": str(venv),
            "JUPYTER_DATA_DIR": "", "XDG_DATA_HOME": ""}
@@ -65,7 +65,6 @@ def test_refusals_change_nothing(box, ide):
             ("remove", 2, "which kernel")):
         done = ide(*words.split(), check=False)
         assert done.returncode == status and message in done.stderr, (words, done.stderr)
-    (box.folder / "My Project/.venv/pyvenv.cfg").write_text("include-system-site-packages = false\n")
     assert "has no ipykernel" in ide("jupyter", "--gpus", "1", check=False, PYTHONPATH="").stderr
     assert [path.name for path in other.parent.rglob("*")] == ["python3", "kernel.json"]
 

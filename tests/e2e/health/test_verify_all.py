@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import bare_python
 import harness
 from host import has, require
 
@@ -300,6 +301,11 @@ def test_slices_are_tested_if_the_gpu_is_closed_a_moment_later(box):
 
 
 # As much of PyTorch as the check uses. Its memory comes from libcuda, so that the shim applies.
+@pytest.fixture(autouse=True)
+def without_the_hosts_pytorch(box):
+    box.divvy.env["PATH"] = f"{bare_python.shared().parent}:{box.divvy.env['PATH']}"
+
+
 TORCH = """import ctypes, os, sys, types
 print("a library's greeting", flush=True)
 DEFECT, lib = os.environ["DEFECT"], ctypes.CDLL("libcuda.so.1")

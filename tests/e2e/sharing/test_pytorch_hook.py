@@ -3,14 +3,15 @@ import json
 
 import pytest
 
+import bare_python
 import mock_torch
 from harness import until
 from host import require
 from queries import look
 
 ANNA = 23471
-PYTHON = "/usr/bin/python3"
 NOTE = "PyTorch's cache outgrew"
+PYTHON = str(bare_python.shared())
 # Runs batches of the given sizes, and ends when the file "end-JOB" exists.
 TRAIN = """import os, sys, torch
 from torch.cuda import step, wait, wait_for_checks

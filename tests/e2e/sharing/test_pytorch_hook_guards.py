@@ -1,11 +1,11 @@
 """The hook in a Python process with a mock of PyTorch, and without divvyd. The share is 7 GiB."""
 import os
 import shutil
-import sys
 import textwrap
 
 import pytest
 
+import bare_python
 import harness
 import mock_torch
 
@@ -37,7 +37,7 @@ def python(box):
 
     def run(code, path="", start=START, **env):
         (box.folder / "main.py").write_text(start + textwrap.dedent(code))
-        return harness.run(sys.executable, "main.py", cwd=box.folder,
+        return harness.run(bare_python.shared(), "main.py", cwd=box.folder,
                            env={"LD_LIBRARY_PATH": driver, "PYTHONPATH": f"{hook}{path}",
                                 "DIVVY_GPU_MEM_BYTES": str(7 << 30), **env})
     return run

@@ -1,0 +1,21 @@
+"""bare_python.py - a Python that has only its standard library, for tests with stand-ins for packages.
+
+The host's own Jupyter or PyTorch could otherwise hide a stand-in, or import it.
+"""
+import functools
+import pathlib
+import venv
+
+import hermetic
+
+
+def create(folder) -> pathlib.Path:
+    """Makes the folder a virtual environment, and returns its python3."""
+    venv.create(folder, symlinks=True)
+    return pathlib.Path(folder, "bin/python3")
+
+
+@functools.lru_cache(maxsize=None)
+def shared() -> pathlib.Path:
+    """A python3 that all users can run. Install nothing in it."""
+    return create(hermetic.temporary_directory("dv-python-"))
