@@ -14,6 +14,7 @@
 
 #define SWITCH "DIVVY_PYTORCH_HOOK"
 #define SEARCH_PATH "PYTHONPATH"
+#define EMPTY_MARK "/."
 #define SUFFIX ".python"
 #define PEAKS_NAME "peaks-%zu"
 #define SOURCE_MAX_BYTES (1u << 20)
@@ -31,6 +32,11 @@ void pytorch_hook_remove(const char *parent, uint64_t job_id, uint32_t attempt)
 
 /* ---- the search path ---- */
 
+char *pytorch_hook_search_path(const char *directory, const char *own)
+{
+    return own[0] ? text_fmt("%s:%s", directory, own) : text_fmt(EMPTY_MARK "%s", directory);
+}
+
 /* Also true for the directory of a job in another queue. */
 static bool is_hook_directory(const char *entry)
 {
@@ -46,12 +52,14 @@ void pytorch_hook_drop_inherited(char ***env)
 {
     AUTO(text) struct text kept = TEXT_INIT;
     auto_free char *path = text_dup(environment_find(*env, SEARCH_PATH));
-    bool found = false;
+    bool found = false, has_several = path && strchr(path, ':');
     for (char *rest = path, *entry; (entry = strsep(&rest, ":"));) {
-        if (is_hook_directory(entry))
-            found = true;
-        else
+        bool is_hook = is_hook_directory(entry);
+        found = found || is_hook;
+        if (!is_hook)
             text_addf(&kept, ":%s", entry);
+        else if (has_several && text_starts(entry, EMPTY_MARK "/"))
+            text_add(&kept, ":");
     }
     if (!found)
         return;
@@ -137,8 +145,6 @@ static int create_directory(const char *path, const struct jobdir_spec *s, struc
         r = add_fifo(dir, PYTORCH_HOOK_TRIM, S_IRUSR | S_IWUSR, s->uid, e);
     if (r == 0 && s->job.request.auto_mem)
         r = add_peaks(dir, s->uid, e);
-    if (r == 0 && !own_search_path(s)[0] && !s->job.container.image)
-        r = add_file(dir, "path-was-empty", "", e);
     return r;
 }
 
@@ -157,8 +163,7 @@ int pytorch_hook_add(const char *parent, const char *jobs, struct jobdir_spec *s
     int r = may_be_in_use ? 0 : create_directory(path, s, e);
     if (r < 0)
         return r;
-    const char *own = own_search_path(s);
-    auto_free char *joined = text_fmt("%s%s%s", path, own[0] ? ":" : "", own);
+    auto_free char *joined = pytorch_hook_search_path(path, own_search_path(s));
     environment_remove_prefix(s->job.env, SEARCH_PATH "=");
     environment_add(&s->job.env, SEARCH_PATH, joined);
     return 0;
@@ -169,7 +174,7 @@ char *pytorch_hook_directory(const struct jobdir_spec *s)
 {
     auto_free char *parent = file_under(s->root ? s->root : "/", PATH_ATTACH_DIR);
     auto_free char *path = directory_of(parent, s->job_id, s->attempt);
-    bool is_used = text_starts(own_search_path(s), path) && access(path, F_OK) == 0;
+    bool is_used = strstr(own_search_path(s), path) && access(path, F_OK) == 0;
     return is_used ? take_ptr(path) : NULL;
 }
 

@@ -12,7 +12,7 @@
  *     sitecustomize.py  a copy of the hook, so an upgrade does not affect a running job
  *     trim              if the cache is to be trimmed; carries the hook's note to the supervisor
  *     peaks-N           with auto; each process claims one. See core/sharing/pytorch_peaks.h
- *     path-was-empty    if the job had no PYTHONPATH of its own
+ *     path-was-empty    written by divvyd 0.5 instead of the mark of pytorch_hook_search_path
  *
  * A regular file of the user could fill /run. So `trim` and `peaks-N` are FIFOs of the user. The
  * latter carry nothing but their times. The modification time is the reserved memory, or 0 while
@@ -25,6 +25,12 @@
 #include "host/jobdir/jobdir.h"
 
 #define PYTORCH_HOOK_TRIM "trim"
+
+/*
+ * Returns PYTHONPATH with the hook's directory before the value `own`. If that is empty, the entry
+ * begins with "/./", which marks it as standing for an empty one wherever a script moves it. Caller frees.
+ */
+char *pytorch_hook_search_path(const char *directory, const char *own);
 
 /* Removes the hook of the job that submitted this one from PYTHONPATH. */
 void pytorch_hook_drop_inherited(char ***env);

@@ -11,6 +11,7 @@ import os
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+EMPTY_MARK = "/./"  # begins the entry of PYTHONPATH for this directory if the variable was empty
 CONTEXT_BYTES = 512 << 20  # CUDA's own use, which PyTorch does not count
 SLACK = 1.25  # a cache that is this close to the tensors' peak would only be allocated again
 PERIOD_SECONDS = 0.1
@@ -226,11 +227,21 @@ class Watcher:
             os.close(fd)
 
 
+def replaces_empty_entry():
+    """In a shell, PYTHONPATH=$PYTHONPATH:src can have an empty entry, which is the working directory."""
+    entries = os.environ.get("PYTHONPATH", "").split(os.pathsep)
+    is_marked = any(entry.startswith(EMPTY_MARK) and os.path.normpath(entry) == HERE for entry in entries)
+    return len(entries) > 1 and (is_marked or has_file("path-was-empty"))
+
+
 def restore_path():
-    sys.path[:] = [entry for entry in sys.path if os.path.abspath(entry) != HERE]
-    # Without Divvy, PYTHONPATH=$PYTHONPATH:src would have had an empty entry, which is the working directory.
-    if os.pathsep in os.environ.get("PYTHONPATH", "") and has_file("path-was-empty"):
-        sys.path.append(os.getcwd())
+    """Like Python, it keeps only the first entry for the working directory."""
+    index = [os.path.abspath(entry) for entry in sys.path].index(HERE)
+    later = [entry for entry in sys.path[index:] if os.path.abspath(entry) != HERE]
+    directory = quietly(os.getcwd) if replaces_empty_entry() else None
+    if directory and directory not in sys.path[:index]:
+        later = [directory] + [entry for entry in later if entry != directory]
+    sys.path[index:] = later
 
 
 def hide_source(code):

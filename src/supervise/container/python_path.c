@@ -112,8 +112,9 @@ void container_add_python_path(const struct jobdir_spec *s, char *const *env, ch
     auto_free char *own = read_image_path_or_pull(s, &r);
     if (!own)
         return;
+    auto_free char *path = pytorch_hook_search_path(hook, own);
     /* It comes first, so that an option of the user replaces it. */
-    auto_free char *option = text_fmt("--env=" VARIABLE "=%s%s%s", hook, own[0] ? ":" : "", own);
+    auto_free char *option = text_fmt("--env=" VARIABLE "=%s", path);
     char **longer = command_of(&r, (const char *[]){ "run", option, NULL });
     for (char *const *word = r.cmd + r.words + 1; *word; word++)
         strv_add(&longer, *word);
