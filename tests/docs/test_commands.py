@@ -11,6 +11,7 @@ import shutil
 
 import pytest
 
+import bare_python
 import harness
 import host
 import services
@@ -193,6 +194,8 @@ def serve(box: harness.Box, page: str) -> None:
 
 def bash(box: harness.Box, home: pathlib.Path, commands: str) -> None:
     env = {**box.divvy.env, "HOME": str(home), "PATH": f"{home}:{box.divvy.env['PATH']}"}
+    if "verify --all" in commands:  # which would test the host's PyTorch on simulated GPUs
+        env["PATH"] = f"{bare_python.shared().parent}:{env['PATH']}"
     done = harness.run("bash", "-um", "-o", "pipefail", "-c", CAREFUL + commands, env=env, cwd=home,
                        check=False, timeout=120)
     assert done.returncode in (0, 10, VERIFY_STATUS), f"{commands}\n{done.stdout}{done.stderr}"

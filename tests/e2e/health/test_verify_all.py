@@ -271,6 +271,7 @@ def test_other_options_are_refused_before_any_change(divvy, box):
 ])
 def test_on_a_reference_server_right_after_setup(box, name, inapplicable, inconclusive):
     with Server(box, name, container=name == "rented") as server:
+        server.install("python3", f'exec "{bare_python.shared()}" "$@"')
         if name == "hgx":
             server.start_monitor()
         server.first_day({"user1": "nlp-lab"}, modes={}, until_command="divvy pool")
@@ -303,7 +304,7 @@ def test_slices_are_tested_if_the_gpu_is_closed_a_moment_later(box):
 # As much of PyTorch as the check uses. Its memory comes from libcuda, so that the shim applies.
 @pytest.fixture(autouse=True)
 def without_the_hosts_pytorch(box):
-    box.divvy.env["PATH"] = f"{bare_python.shared().parent}:{box.divvy.env['PATH']}"
+    box.machine.env["PATH"] = f"{bare_python.shared().parent}:{box.machine.env['PATH']}"
 
 
 TORCH = """import ctypes, os, sys, types
