@@ -11,7 +11,7 @@ from git_projects import git, repository, write
 from harness import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("git"), reason="git is not here")]
-each_option = pytest.mark.parametrize("option", ["--snapshot"])
+each_option = pytest.mark.parametrize("option", ["--snapshot", "--freeze"])
 SOURCES = {".gitignore": "outputs/\n*.out\n*.jpg\n", "train.sh": '. lib/model.sh; echo "accuracy $score"\n',
            "lib/model.sh": "score=0.5\n", "paper.tex": "A draft.\n"}
 
@@ -203,11 +203,10 @@ def test_a_job_sees_all_its_data_on_a_nearly_full_disk(disk, divvy, box, option)
     assert (box.folder / "count").read_text() == "1000\n"
 
 
-@each_option
-def test_a_job_is_queued_although_its_connection_was_closed_during_the_copy(divvy, box, project, option):
+def test_a_job_is_queued_although_its_connection_was_closed_during_the_copy(divvy, box, project):
     write(box.folder, {"bin/git": f'#!/bin/sh\n[ -e "$0.slept" ] || {{ touch "$0.slept"; sleep 12; }}\nexec "{shutil.which("git")}" "$@"\n'})
     (box.folder / "bin/git").chmod(0o755)
-    divvy.run("submit", option, "--wait", "--", "true", cwd=project, env={"PATH": f"{box.folder}/bin:{divvy.env['PATH']}"})
+    divvy.run("submit", "--snapshot", "--wait", "--", "true", cwd=project, env={"PATH": f"{box.folder}/bin:{divvy.env['PATH']}"})
 
 
 def test_the_submission_names_the_links_and_the_successor(divvy, project):
