@@ -72,12 +72,13 @@ def test_three_jobs_whose_tensors_fit_their_shares_complete(box):
                          ids=["cache", "short peak"])
 def test_auto_sizes_by_the_tensors_also_after_a_restart(box, words, advice):
     divvy = serve(box)
-    train(box, "auto", *words, options=["--array", "1-2"])
+    train(box, "auto", *words, options=["--array", "1-3"])
     trained(box, 1)
     assert NOTE not in divvy.notes(1)
     divvy.kill()
     divvy.start()
     complete(box, 1)
+    complete(box, 3)
     assert divvy.wait_state(2, "running")["addresses"] == [f"gpu0/shared.{advice[:-1]}gb"]
 
 
@@ -87,8 +88,9 @@ def test_auto_sizes_by_the_tensors_also_after_a_restart(box, words, advice):
 def test_auto_uses_its_samples_if_the_report_is_damaged(box, damage):
     divvy = serve(box)
     code = f"torch.cuda.CUDAGraph().capture_begin(); p = os.environ['PYTHONPATH'] + '/peaks-9'; {damage}"
-    train(box, "auto", "4000", "4200", code, options=["--array", "1-2"])
+    train(box, "auto", "4000", "4200", code, options=["--array", "1-3"])
     complete(box, 1)
+    complete(box, 3)
     assert divvy.wait_state(2, "running")["addresses"] == ["gpu0/shared.11gb"]
 
 

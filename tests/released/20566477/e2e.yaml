@@ -13,6 +13,8 @@
     - [test_gpu_mem_auto, '"pending", 11', '"pending", 0']
     - [test_gpu_mem_auto, 'split()) == 5', 'split()) == 6']
     - [test_auto_limits, '    return box.divvy.wait_state(job, "completed")', '    done = box.divvy.wait_state(job, "completed"); array = done.get("array") or {}; array.get("index") == 0 and complete(box, job + int(array["all"][2:])); return done']
+    - [test_pytorch_hook, '"1-2"', '"1-3"']
+    - [test_pytorch_hook, 'assert divvy.wait_state(2, "running")["addr', 'complete(box, 3); assert divvy.wait_state(2, "running")["addr']
     - [test_auto_limits, '"0-1"', '"0-2"']
     - [test_auto_limits, '"30G")', '"30G", "2G")']
     - [test_auto_limits, '"0-3"', '"0-4"']
