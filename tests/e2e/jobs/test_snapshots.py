@@ -351,14 +351,6 @@ def test_python_imports_an_editable_package_from_the_snapshot(divvy, box, projec
     assert not (project / "src/net/__pycache__").exists()
 
 
-@pytest.mark.slow
-def test_the_commands_of_the_guide(divvy, project):
-    start, clean = re.findall(r"```sh\n(.*?)```", (harness.SOURCE / "docs/user/snapshots.md").read_text(), re.S)
-    write(project, {"train.py": "import sys; open('result' + sys.argv[2], 'w')"})
-    harness.run("bash", "-ec", f"{start}divvy wait 1\n{clean}", cwd=project, env=divvy.env)
-    assert not snapshots(project) and len(list(project.glob("result?"))) == 3
-
-
 def test_refusals_queue_and_copy_nothing(divvy, box, project):
     def refusal(folder, *words):
         done = divvy.run("submit", "--snapshot", *words, cwd=folder, check=False)

@@ -52,3 +52,8 @@
     - [test_own_stops, 'len(attempt.output().splitlines()) == 1  #', 'attempt.output() == ""  #']
     - [test_pytorch_hook_guards, '.stderr.count("divvy: PyTorch''s cache outgrew") == 1', '.stderr == ""']
     - [test_ram_growth, 'lines = log.read_text().splitlines() if log.exists() else []', 'lines = self.told = list(dict.fromkeys(getattr(self, "told", []) + ["divvy: " + note["text"] for note in self.divvy.show(self.job).get("notes", [])]))']
+
+- class: wording
+  cause: The line about changed files recommends --freeze.
+  replace:
+    - [test_snapshots, '--snapshot runs the files as', '--freeze runs scripts and settings as']
