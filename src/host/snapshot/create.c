@@ -186,19 +186,23 @@ static bool is_usable(const struct project_files *p, const char *dir)
     return true;
 }
 
-static int make_snapshots_directory(const char *path, struct err *e)
+static int make_snapshots_directory(const char *project, const char *path, struct err *e)
 {
     static const char ignore_all[] = "*\n";
     auto_free char *ignore = text_fmt("%s/.gitignore", path);
-    if (mkdir(path, ACCESSPERMS) < 0 && errno != EEXIST)
-        return err_sys(e, "cannot create %.200s", path);
     struct stat st;
+    bool created = mkdir(path, ACCESSPERMS) == 0;
+    if (!created && errno != EEXIST)
+        return err_sys(e, "cannot create %.200s", path);
+    if (created && stat(project, &st) == 0) /* for all who can write to the project */
+        (void)chmod(path, (st.st_mode & ALLPERMS) | S_IRWXU);
     if (lstat(ignore, &st) == 0 &&
         st.st_size > 0) /* a power failure or a full disk leaves it empty */
         return 0;
     auto_close int fd = open(ignore, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, DEFFILEMODE);
     if (fd < 0 || write(fd, ignore_all, strlen(ignore_all)) < 0 || fsync(fd) < 0)
         return err_sys(e, "cannot write %.200s", ignore);
+    (void)fchmod(fd, 0644); /* each colleague's git must read it */
     return 0;
 }
 
@@ -233,7 +237,7 @@ int snapshot_create(const struct project_files *p, char **ret_dir, struct err *e
     uint64_t hash = 0;
     int r = hash_files(p, &hash, e);
     if (r == 0)
-        r = make_snapshots_directory(all, e);
+        r = make_snapshots_directory(p->root, all, e);
     if (r == 0)
         r = flush(p->root, ".", e);
     if (r < 0)

@@ -6,7 +6,8 @@ static const char beginning[] =
     "#!/bin/sh\n"
     "# Removes this snapshot, unless a job needs it or it still holds results.\n"
     "cd -P \"$(dirname \"$0\")\" && [ -f manifest ] || exit 1\n"
-    "refuse() { printf '%s is kept: %s\\n' \"$PWD\" \"$1\" >&2; exit 1; }\n";
+    "refuse() { printf '%s is kept: %s\\n' \"$PWD\" \"$1\" >&2; exit 1; }\n"
+    "[ -O manifest ] || refuse \"it is another user's, whose jobs may need it\"\n";
 
 /* A job of the snapshot has $needle in its JSON. */
 static const char queue_check[] =

@@ -7,6 +7,7 @@ import signal
 import pytest
 
 import harness
+import host
 from frozen_projects import project  # noqa: F401
 from git_projects import git
 from harness import until
@@ -172,6 +173,18 @@ def test_a_killed_supervisor_loses_no_result(divvy, project):
     os.kill(int(project.read("model")), signal.SIGKILL)
     divvy.wait_state(job, "lost")
     assert project.remove(job).returncode == 0 and project.read("model")
+
+
+@slow
+def test_colleagues_can_add_snapshots_but_not_remove_each_others(project):
+    host.require("other users")
+    project.commit({"train.sh": "true"})
+    project.path.chmod(0o2775)
+    job = project.hold("--", "sh", "train.sh")
+    project.finish(job)
+    assert project.snapshot(job).parent.stat().st_mode == project.path.stat().st_mode
+    harness.run("chown", "-R", "nobody", project.snapshot(job))
+    assert "another user's" in project.remove(job).stderr and project.snapshot(job).exists()
 
 
 @slow
