@@ -69,7 +69,7 @@ static bool is_available(const void *function)
     {                                                                                              \
         char copy[PATH_MAX];                                                                       \
         bool is_only_copy = version_is_only_copy(at, path);                                        \
-        if (!CHOOSE_AT(at, path, USE_REPLACE))                                                     \
+        if (!CHOOSE_AT(at, path, USE_REMOVE))                                                      \
             return -1;                                                                             \
         return is_only_copy ? 0 : NEXT(name) arguments;                                            \
     }
@@ -119,12 +119,12 @@ TYPED_HOOK(ssize_t, -1, getxattr, (const char *path, const char *name, void *val
 INT_HOOKS_64(creat, (const char *path, mode_t mode), CHOOSE(path, USE_WRITE), (path, mode))
 INT_HOOKS_64(truncate, (const char *path, off_t size), CHOOSE(path, USE_WRITE), (path, size))
 INT_HOOK(rename, (const char *from, const char *to),
-    CHOOSE(from, USE_REPLACE) && CHOOSE(to, USE_REPLACE), (from, to))
+    CHOOSE(from, USE_MOVE_AWAY) && CHOOSE(to, USE_REPLACE), (from, to))
 INT_HOOK(renameat, (int from_at, const char *from, int to_at, const char *to),
-    CHOOSE_AT(from_at, from, USE_REPLACE) && CHOOSE_AT(to_at, to, USE_REPLACE),
+    CHOOSE_AT(from_at, from, USE_MOVE_AWAY) && CHOOSE_AT(to_at, to, USE_REPLACE),
     (from_at, from, to_at, to))
 INT_HOOK(renameat2, (int from_at, const char *from, int to_at, const char *to, unsigned flags),
-    CHOOSE_AT(from_at, from, USE_REPLACE) && CHOOSE_AT(to_at, to, USE_REPLACE),
+    CHOOSE_AT(from_at, from, USE_MOVE_AWAY) && CHOOSE_AT(to_at, to, USE_REPLACE),
     (from_at, from, to_at, to, flags))
 REMOVAL_HOOK(unlink, (const char *path), AT_FDCWD, (path))
 REMOVAL_HOOK(remove, (const char *path), AT_FDCWD, (path))

@@ -37,11 +37,7 @@ static void close_copies(DIR *listing)
 __attribute__((noinline)) static DIR *open_copies(DIR *listing)
 {
     struct project_path p;
-    char copy[PATH_MAX];
-    if (!project_path_of_directory(dirfd(listing), &p) || !project_path_copy(&p, copy))
-        return NULL;
-    int fd = direct_open(copy, O_RDONLY | O_DIRECTORY);
-    return fd < 0 ? NULL : fdopendir(fd);
+    return project_path_of_directory(dirfd(listing), &p) ? project_path_list_copies(&p) : NULL;
 }
 
 static struct dirent *next_removed(DIR *listing, struct dirent *(*read_fn)(DIR *))

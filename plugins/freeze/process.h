@@ -4,7 +4,7 @@
  * The job runs in its project. This preloaded library gives Python, shells and cat the submitted
  * scripts and settings; version_choice.h has the rules, and host/snapshot/freeze/table.h the files.
  *
- * The library never prints and keeps no descriptor open between calls, except during a listing. Its
+ * The library never prints and keeps no descriptor open between calls, except during a listing. This
  * state is constant after loading, so the hooks need no locks and work after vfork.
  */
 #ifndef DIVVY_FREEZE_PROCESS_H

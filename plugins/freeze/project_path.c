@@ -87,3 +87,17 @@ bool project_path_copy(const struct project_path *p, char ret[PATH_MAX])
 {
     return FORMAT_PATH(ret, "%s/tree/%s", frozen.snapshot, p->relative);
 }
+
+bool project_path_below(const struct project_path *p, const char *name, struct project_path *ret)
+{
+    if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
+        return false;
+    return FORMAT_PATH(ret->absolute, "%s/%s", p->absolute, name) && find_entry(ret);
+}
+
+DIR *project_path_list_copies(const struct project_path *p)
+{
+    char copy[PATH_MAX];
+    int fd = project_path_copy(p, copy) ? direct_open(copy, O_RDONLY | O_DIRECTORY) : -1;
+    return fd < 0 ? NULL : fdopendir(fd);
+}

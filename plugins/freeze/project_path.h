@@ -7,6 +7,8 @@
 #ifndef DIVVY_FREEZE_PROJECT_PATH_H
 #define DIVVY_FREEZE_PROJECT_PATH_H
 
+#include <dirent.h>
+
 #include "freeze/process.h"
 
 struct project_path {
@@ -23,6 +25,11 @@ bool project_path_find(int at, const char *path, bool follow, struct project_pat
 /* The same for an open directory. */
 bool project_path_of_directory(int fd, struct project_path *ret);
 
+/* Finds the entry `name` of the directory `p`, which may be missing. */
+bool project_path_below(const struct project_path *p, const char *name, struct project_path *ret);
+
+/* Opens the copy of a directory, or returns NULL. */
+DIR *project_path_list_copies(const struct project_path *p);
 /* The path of its copy in the snapshot. False if that is too long. */
 bool project_path_copy(const struct project_path *p, char ret[PATH_MAX]);
 

@@ -1,11 +1,13 @@
 #include "freeze/version_choice.h"
 
-#include <errno.h>
+#include <stdatomic.h>
 
+#include "base/cleanup.h"
 #include "freeze/direct_calls.h"
 #include "freeze/unfreeze.h"
 
 #define SECOND_NS UINT64_C(1000000000)
+#define PIECE_BYTES 2048
 
 enum state { UNCHANGED, EDITED, OTHER_TYPE, MISSING };
 
@@ -22,8 +24,56 @@ static enum state state_of(const char *path, const struct freeze_entry *entry)
     return S_ISREG(st.st_mode) ? EDITED : OTHER_TYPE;
 }
 
-static bool prepare_write(const struct project_path *p, enum state state)
+static bool differs_from_copy(const struct project_path *p)
 {
+    char copy[PATH_MAX], current[PIECE_BYTES], submitted[PIECE_BYTES];
+    auto_close int project = direct_open(p->absolute, O_RDONLY);
+    auto_close int snapshot = project_path_copy(p, copy) ? direct_open(copy, O_RDONLY) : -1;
+    ssize_t n;
+    while ((n = read(project, current, sizeof current)) > 0)
+        if (read(snapshot, submitted, (size_t)n) != n || memcmp(current, submitted, (size_t)n) != 0)
+            return true;
+    return n < 0;
+}
+
+/* After cp -p, or on a file system that counts whole seconds, an edit can keep the size and time. */
+static enum state state_by_contents(const struct project_path *p)
+{
+    enum state state = state_of(p->absolute, p->entry);
+    if (state != UNCHANGED || !freeze_is_copied_file(p->entry))
+        return state;
+    if (is_unfrozen(p->entry)) /* closing a descriptor would release a writer's fcntl lock */
+        return state;
+    return differs_from_copy(p) ? EDITED : UNCHANGED;
+}
+
+static bool prepare_write(const struct project_path *p, unsigned use);
+
+/* Renaming a directory renames all its files. */
+static bool prepare_writes_below(const struct project_path *p)
+{
+    auto_dir DIR *copies = project_path_list_copies(p);
+    struct project_path below;
+    for (const struct dirent *entry; copies && (entry = readdir(copies));)
+        if (project_path_below(p, entry->d_name, &below) && !prepare_write(&below, USE_MOVE_AWAY))
+            return false;
+    return true;
+}
+
+/* `mv file directory` first tries to rename the file over the directory, which changes nothing. */
+static bool prepare_directory_write(const struct project_path *p, enum state state, unsigned use)
+{
+    bool is_renamed = use == USE_MOVE_AWAY || (use == USE_REPLACE && state == MISSING);
+    if (is_renamed)
+        return prepare_writes_below(p) && unfreeze(p, false);
+    return use != USE_REMOVE || unfreeze(p, false);
+}
+
+static bool prepare_write(const struct project_path *p, unsigned use)
+{
+    enum state state = state_by_contents(p);
+    if (p->entry->kind == FREEZE_DIRECTORY)
+        return prepare_directory_write(p, state, use);
     bool allowed = p->entry->kind == FREEZE_WATCHED || unfreeze(p, state == EDITED);
     int error = errno;
     frozen_report(p->entry, allowed ? FREEZE_WROTE : FREEZE_REFUSED_WRITE);
@@ -31,14 +81,23 @@ static bool prepare_write(const struct project_path *p, enum state state)
     return allowed;
 }
 
+/* A shell reads this script while it runs, so an edit must not reach its descriptor. */
+static bool is_first_script(const struct freeze_entry *entry)
+{
+    static atomic_flag seen = ATOMIC_FLAG_INIT;
+    return entry->kind == FREEZE_SCRIPT && !atomic_flag_test_and_set(&seen);
+}
+
 static bool needs_copy(const struct freeze_entry *entry, enum state state, unsigned use)
 {
     if (!frozen.reads_copies || entry->kind == FREEZE_WATCHED)
         return false;
+    if (!(use & USE_READ))
+        return use & USE_STATUS ? state != UNCHANGED : state == MISSING;
     /* Through a descriptor of the snapshot's directory, a program could write to the snapshot. */
-    if (use & USE_READ)
-        return entry->kind == FREEZE_COPY;
-    return use & USE_STATUS ? state != UNCHANGED : state == MISSING;
+    if (entry->kind == FREEZE_DIRECTORY)
+        return false;
+    return is_first_script(entry) || state != UNCHANGED;
 }
 
 /* A damaged copy is not used. The supervisor reports the damage when the job ends. */
@@ -64,9 +123,9 @@ __attribute__((noinline)) static bool choose(int at, const char **path, unsigned
     struct project_path p;
     if (!project_path_find(at, *path, !(use & USE_NOFOLLOW), &p))
         return true;
-    enum state state = state_of(p.absolute, p.entry);
     if (use & USE_WRITE)
-        return prepare_write(&p, state);
+        return prepare_write(&p, use);
+    enum state state = use & USE_READ ? state_by_contents(&p) : state_of(p.absolute, p.entry);
     bool gets_copy = needs_copy(p.entry, state, use) && find_copy(&p, copy);
     if (gets_copy)
         *path = copy;

@@ -4,6 +4,8 @@
  * Python, shells and cat read the copies, except below git. Any program's write goes to the project,
  * and unfreezes that file for the jobs of this snapshot.
  *
+ * An unchanged file is opened in the project, so that locks and open descriptors work as in a shell.
+ *
  * Compilers, editors and git must see the project as it is. With the copies, they would undo later
  * edits, or leave old builds that look current.
  *
@@ -19,12 +21,14 @@
 #include <stdbool.h>
 
 enum {
-    USE_NAME = 1 << 0,     /* gets the copy if the file is missing */
-    USE_STATUS = 1 << 1,   /* also if it has changed: Python checks a .pyc by size and time */
-    USE_READ = 1 << 2,     /* always: a shell reads its script while it runs */
-    USE_WRITE = 1 << 3,    /* also removing and renaming */
+    USE_NAME = 1 << 0,   /* gets the copy if the file is missing */
+    USE_STATUS = 1 << 1, /* also if it has changed: Python checks a .pyc by size and time */
+    USE_READ = 1 << 2,   /* likewise, and for the script that the process runs */
+    USE_WRITE = 1 << 3,
     USE_NOFOLLOW = 1 << 4, /* with one of the above: a link in the last component is not followed */
     USE_REPLACE = USE_WRITE | USE_NOFOLLOW,
+    USE_REMOVE = USE_REPLACE | 1 << 5,
+    USE_MOVE_AWAY = USE_REPLACE | 1 << 6,
 };
 
 /*

@@ -35,14 +35,17 @@ static const struct {
     [FOUND_REFUSED_WRITE] = { "the job could not write these files, because its snapshot's disk "
                               "refused the record of that",
                               JOB_NOTE_ADVICE },
-    [FOUND_KEPT_EDIT] = { "the job replaced or removed files that changed after the submission",
+    [FOUND_KEPT_EDIT] = { "the job wrote or removed, and so unfroze, files that had changed after "
+                          "the submission",
                           JOB_NOTE_ADVICE },
     [FOUND_READ_CURRENT] = { "a program of the job read the current version of files that changed "
                              "after the submission",
                              JOB_NOTE_ADVICE },
-    [FOUND_READ_SUBMITTED] = { "the job used the submitted version of files that have changed "
-                               "since",
+    [FOUND_READ_SUBMITTED] = { "the job saw the submitted version of files that were changed or "
+                               "removed since",
                                JOB_NOTE_ADVICE },
+    [FOUND_WRITTEN] = { "the job wrote or removed these files, so they are no longer frozen",
+                        JOB_NOTE_DETAIL },
     [FOUND_UNREAD_FROZEN] = { "these files changed after the submission, and are frozen only for "
                               "Python, shells and cat",
                               JOB_NOTE_DETAIL },

@@ -79,10 +79,32 @@ def test_a_write_fails_if_the_edit_cannot_be_kept(project):
 def test_a_snapshot_with_an_unfrozen_file_is_not_shared(project):
     project.commit({"a.yaml": "submitted"})
     first = project.hold_script(": >>a.yaml; cat a.yaml")
-    assert project.finish(first) == "submitted" and "a.yaml" not in project.divvy.notes(first)
+    assert project.finish(first) == "submitted" and "no longer frozen: a.yaml" in project.divvy.notes(first)
     second = project.hold_script("cat a.yaml")
     project.write({"a.yaml": "edited"})
     assert project.finish(second) == "submitted"
+
+
+def test_renaming_a_directory_is_a_write_to_its_files(project):
+    project.commit({"conf/deep/a.yaml": "submitted\n", "other/b.yaml": "submitted\n"})
+    job = project.hold_script("mkdir -p new/deep; echo written >new/deep/a.yaml; mv conf old; mv new conf; rm -r old\n"
+                              "touch log; mv log other; ! rmdir other 2>/dev/null; cat conf/deep/a.yaml other/b.yaml")
+    project.write({"conf/deep/a.yaml": "edited", "other/b.yaml": "edited"})
+    assert project.finish(job) == "written\nsubmitted\n"
+    assert (project.snapshot(job) / "kept/1-a.yaml").read_text() == "edited"
+
+
+def test_locks_and_descriptors_of_unchanged_files_work_as_in_a_shell(project):
+    project.commit({"a.yaml": "old\n", "train.sh": 'exec 8<"$0" 9<a.yaml; flock 8; flock 9\n'
+                    'for file in "$0" a.yaml; do flock -n $file true || echo locked; done; echo new >>a.yaml; cat <&9'})
+    assert project.finish(project.hold("--", "bash", "train.sh")) == "locked\nlocked\nold\nnew\n"
+
+
+def test_an_edit_with_the_same_size_and_time_is_frozen_and_kept(project):
+    project.commit({"a.yaml": "1", "b.yaml": "2"})
+    job = project.hold_script("cat a.yaml; rm a.yaml")
+    project.shell("touch -r a.yaml b.yaml; cp -p b.yaml a.yaml")
+    assert project.finish(job) == "1" and (project.snapshot(job) / "kept/1-a.yaml").read_text() == "2"
 
 
 def test_removed_files_are_still_listed_and_imported(project):

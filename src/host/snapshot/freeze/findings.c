@@ -37,13 +37,15 @@ static void examine_file(const struct survey *s, const struct manifest_entry *fi
         add(s, FOUND_REFUSED_WRITE, file->path);
     if (entry->facts[FREEZE_KEPT_EDIT])
         add(s, FOUND_KEPT_EDIT, file->path);
+    else if (entry->facts[FREEZE_WROTE] && freeze_is_copied_file(entry))
+        add(s, FOUND_WRITTEN, file->path);
     if (entry->facts[FREEZE_READ_CURRENT])
         add(s, FOUND_READ_CURRENT, file->path);
     if (entry->facts[FREEZE_READ_SUBMITTED])
         add(s, FOUND_READ_SUBMITTED, file->path);
     bool unseen = memcmp(entry->facts, no_facts, sizeof no_facts) == 0;
     if (unseen && frozen_snapshot_differs(s->snapshot, file))
-        add(s, entry->kind == FREEZE_COPY ? FOUND_UNREAD_FROZEN : FOUND_NOT_FROZEN, file->path);
+        add(s, freeze_is_copied_file(entry) ? FOUND_UNREAD_FROZEN : FOUND_NOT_FROZEN, file->path);
 }
 
 static void examine_unlisted(const struct survey *s, const char *relative)

@@ -2,7 +2,7 @@
  * findings.h - which files changed after a frozen job was submitted, and which version the job got.
  *
  * The findings combine the facts in the job's table (table.h) with the project as it is when the job
- * has ended. A change that only the job itself has made is no finding.
+ * has ended.
  */
 #ifndef DIVVY_HOST_SNAPSHOT_FREEZE_FINDINGS_H
 #define DIVVY_HOST_SNAPSHOT_FREEZE_FINDINGS_H
@@ -15,6 +15,7 @@ enum frozen_finding {
     FOUND_KEPT_EDIT,
     FOUND_READ_CURRENT,
     FOUND_READ_SUBMITTED,
+    FOUND_WRITTEN,       /* unfrozen, without a later edit to keep */
     FOUND_UNREAD_FROZEN, /* changed, and no read was seen */
     FOUND_NOT_FROZEN,    /* the same for a file without a copy, or new source beside the copies */
     FROZEN_FINDINGS,

@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/text.h"
+#include "host/snapshot/file_kind.h"
 #include "host/snapshot/freeze/table.h"
 
 #define CHECKSUM "checksum"
@@ -146,6 +147,13 @@ static void add_entry(struct text *table, const char *path, enum freeze_kind kin
     text_addn(table, &entry, sizeof entry);
 }
 
+static enum freeze_kind kind_of_copy(const struct manifest_entry *file)
+{
+    if (file->size == MANIFEST_DIRECTORY)
+        return FREEZE_DIRECTORY;
+    return file_kind_of(file->path) == FILE_SCRIPT ? FREEZE_SCRIPT : FREEZE_SETTINGS;
+}
+
 static void build_table(const struct frozen_snapshot *s, struct text *table)
 {
     /* The project itself, and the last components with which a path can name any directory. */
@@ -154,8 +162,7 @@ static void build_table(const struct frozen_snapshot *s, struct text *table)
         add_entry(table, directories[i], FREEZE_DIRECTORY, NULL);
     for (size_t i = 0; i < s->copies.count; i++) {
         const struct manifest_entry *file = s->copies.entries[i];
-        add_entry(table, file->path,
-                  file->size == MANIFEST_DIRECTORY ? FREEZE_DIRECTORY : FREEZE_COPY, file);
+        add_entry(table, file->path, kind_of_copy(file), file);
     }
     for (size_t i = 0; i < s->watched.count; i++) {
         const struct manifest_entry *file = s->watched.entries[i];

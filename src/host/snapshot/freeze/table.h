@@ -35,7 +35,7 @@
 #define FREEZE_KEPT "kept"
 #define FREEZE_MARK_FORMAT "%s/" FREEZE_WRITTEN "/%016" PRIx64 /* snapshot, path_hash */
 
-enum freeze_kind { FREEZE_COPY, FREEZE_DIRECTORY, FREEZE_WATCHED };
+enum freeze_kind { FREEZE_SETTINGS, FREEZE_DIRECTORY, FREEZE_WATCHED, FREEZE_SCRIPT };
 
 enum freeze_fact {
     FREEZE_READ_SUBMITTED, /* the file has changed, and a process got the copy */
@@ -54,6 +54,11 @@ struct freeze_entry {
     uint8_t kind;                    /* enum freeze_kind */
     uint8_t facts[FREEZE_FACTS_MAX]; /* 0 or 1 for each enum freeze_fact */
 };
+
+static inline bool freeze_is_copied_file(const struct freeze_entry *entry)
+{
+    return entry->kind == FREEZE_SCRIPT || entry->kind == FREEZE_SETTINGS;
+}
 
 static inline const char *freeze_last_component(const char *path)
 {
