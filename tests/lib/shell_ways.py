@@ -117,9 +117,10 @@ def batch_file(queue, project, options):
 
 
 def sbatch(queue, project, options):
+    """The command replaces the script, as `kill 0` would end that. Without env, bash would make $0 absolute."""
     path = project.logs / "job.sbatch"
     path.write_text(f"#!/bin/bash\n#SBATCH {shlex.join(options)} --array=1-{project.program.tasks}%1\n"
-                    f"exec {shlex.join(project.program.argv)} $SLURM_ARRAY_TASK_ID\n")
+                    f"exec env {shlex.join(project.program.argv)} $SLURM_ARRAY_TASK_ID\n")
     return queue.submit(project, harness.PROGRAMS / "srun/sbatch", "--parsable", *logs(project, "%a"), path)
 
 
