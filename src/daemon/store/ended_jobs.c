@@ -131,13 +131,10 @@ int store_submitted_spec_json(struct store *s, uint64_t id, json_t **ret, struct
     int r = query_next(&q, e);
     if (r == 0)
         return err_set(e, -ENOENT, "there is no job %" PRIu64, id);
-    const char *text = r > 0 ? query_text(&q) : "";
     if (r > 0)
-        r = json_parse(text, strlen(text), "job", ret, e);
+        r = job_rows_read_spec(query_text(&q), ret, e);
     if (r == 0)
-        (void)json_object_del(*ret, "script"); /* both are large, and either may be absent */
-    if (r == 0)
-        (void)json_object_del(*ret, "env");
+        (void)json_object_del(*ret, "script"); /* it is large, and may be absent */
     return r;
 }
 

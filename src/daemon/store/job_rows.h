@@ -28,9 +28,12 @@ char *job_rows_attrs(const struct job_attrs *f, json_t *why);
 int job_rows_read_attrs(const char *text, struct job_attrs *ret, json_t **ret_why, struct err *e);
 
 /*
- * Encodes the column `spec`; the caller frees. Releases take an unknown key there for damage, so
- * max_failures, which 0.4.0 lacks, is stored only in `facts`.
+ * Encode and decode the column `spec`; the caller frees the result. Releases take an unknown key
+ * there for damage, so max_failures, which 0.4.0 lacks, is stored only in `facts`. freeze, which
+ * 0.5.0 lacks, is stored under the key "env": releases accept that key and discard its value,
+ * because the environment has its own table. -EINVAL: the text is not JSON.
  */
 char *job_rows_spec(const struct job_spec *spec);
+int job_rows_read_spec(const char *text, json_t **ret, struct err *e);
 
 #endif

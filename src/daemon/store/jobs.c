@@ -95,11 +95,29 @@ static int insert_job(struct store *s, const struct insert *in, uint64_t *ret_id
     return r < 0 ? r : 0;
 }
 
+#define STORED_FREEZE "freeze="
+
 char *job_rows_spec(const struct job_spec *spec)
 {
     struct job_spec borrowed = *spec;
     borrowed.max_failures = 0;
-    return db_json(job_spec_to_json(&borrowed, false));
+    borrowed.freeze = NULL;
+    json_t *j = job_spec_to_json(&borrowed, false);
+    if (spec->freeze)
+        json_put(j, "env", json_pack("[s+]", STORED_FREEZE, spec->freeze));
+    return db_json(j);
+}
+
+int job_rows_read_spec(const char *text, json_t **ret, struct err *e)
+{
+    int r = json_parse(text, strlen(text), "job", ret, e);
+    if (r < 0)
+        return r;
+    const char *entry = json_string_value(json_array_get(json_object_get(*ret, "env"), 0));
+    if (entry && text_starts(entry, STORED_FREEZE))
+        json_put_text(*ret, "freeze", entry + strlen(STORED_FREEZE));
+    (void)json_object_del(*ret, "env"); /* it may be absent */
+    return 0;
 }
 
 static int insert_spec(struct store *s, uint64_t id, const struct job_submitter *who,
@@ -612,8 +630,8 @@ int store_each_attempt(struct store *s, uint64_t id, store_attempt_fn fn, void *
 
 static int read_spec(const char *text, struct job_spec *ret, struct err *e)
 {
-    auto_json json_t *json = parse(text, "job", e);
-    return json ? job_spec_from_json(json, ret, e) : -EILSEQ;
+    auto_json json_t *json = NULL;
+    return job_rows_read_spec(text, &json, e) < 0 ? -EILSEQ : job_spec_from_json(json, ret, e);
 }
 
 static uint32_t read_max_failures(const char *facts)
