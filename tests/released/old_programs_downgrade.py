@@ -6,6 +6,7 @@ import shutil
 import pytest
 
 import harness
+from frozen_projects import Project
 
 OLD = pathlib.Path(os.environ["DIVVY_RELEASED"]).resolve() / "src"
 CONFIG = "mode_hold: 0s\ngpus:\n  default: {pool: queue, mode: auto}\n"
@@ -131,3 +132,39 @@ def test_the_release_waits_for_no_directory_or_rerun(divvy, box):
     assert divvy.show(dependent)["state"] == "pending"
     switch_to(divvy, OLD)
     assert [divvy.wait(job)["state"] for job in (stuck, dependent)] == ["failed", "cancelled"]
+
+
+def test_the_release_reads_frozen_jobs(divvy, box):
+    project = Project(divvy, box.folder / "project")
+    project.commit({"base.yaml": "submitted"})
+    ended, pending, held = (project.hold("--", "cat", "base.yaml") for _ in range(3))
+    running = project.hold_script("touch ../running; until [ -e ../go ]; do sleep 0.1; done; cat base.yaml")
+    plain = divvy.submit("--hold", "--", "echo", "plain")
+    project.finish(ended)
+    divvy.run("release", running)
+    harness.until((box.folder / "running").exists, "the job runs")
+    project.write({"base.yaml": "edited"})
+
+    switch_to(divvy, OLD)
+    divvy.run("backup", "create", box.folder / "copy.db")
+    project.write({"../go": ""})
+    outputs = {ended: "submitted", running: "submitted", pending: "edited", plain: "plain\n"}
+    for job, output in outputs.items():
+        assert project.finish(job).endswith(output)
+    assert divvy.run("history").stdout.count("completed") == len(outputs)
+
+    switch_to(divvy, harness.PROGRAMS)
+    assert project.finish(held) == project.finish(divvy.submit("--again", ended)) == "submitted"
+
+
+def test_the_released_daemon_refuses_to_freeze(divvy, box):
+    project = Project(divvy, box.folder / "project")
+    project.commit({"train.sh": "false", "jobs": "-- sh train.sh\n"})
+    switch_to(divvy, OLD)
+    divvy.client = harness.PROGRAMS / "divvy"
+    divvy.run("submit", "--batch", "jobs", cwd=project.path)
+    divvy.wait(1)
+    for words in "-- sh train.sh", "--batch jobs", "--again 1", "--again 1 --failed", "--again 1 --sweep":
+        done = divvy.run("submit", "--freeze", *words.split(), cwd=project.path, check=False)
+        assert done.returncode != 0 and (BEFORE_0_5 or "too old for --freeze" in done.stderr)
+    assert divvy.known_state(2) is None

@@ -43,12 +43,23 @@ void client_submitted_done(struct client_submitted *s)
     *s = (struct client_submitted){ .id = 0 };
 }
 
+/* These are the answers of 0.5.0 to a submission and to a rerun. */
+static bool lacks_freeze(const char *refusal)
+{
+    return strstr(refusal, "there is no field 'freeze'") ||
+           strstr(refusal, "snapshot: field 'from' is missing");
+}
+
 /* Until it restarts after an upgrade, divvyd calls the new release's options invalid. */
 static int explain_refusal(struct client *c, int code, struct err *e)
 {
     auto_json json_t *status = NULL;
     if (code != -EINVAL || !e || client_has_backend(c))
         return code;
+    if (lacks_freeze(e->text))
+        return err_set(e, code,
+                       "the running divvyd is too old for --freeze; after an upgrade, restart the "
+                       "queue");
     if (client_get(c, "/v1/status", &status, NULL) < 0)
         return code;
     const char *version = json_string_value(json_object_get(status, "version"));
@@ -138,8 +149,7 @@ int client_submit_many(struct client *c, const struct job_spec *specs, size_t co
 {
     auto_json json_t *body = many_to_json(specs, count);
     more = more && specs[0].on_sweep_end; /* an older divvyd accepts neither */
-    int r = client_post_batch(c, "/v1/batch", body, batch_id, more, ret, e);
-    return explain_refusal(c, r, e);
+    return client_post_batch(c, "/v1/batch", body, batch_id, more, ret, e);
 }
 
 int client_post_batch(struct client *c, const char *route, json_t *body, uint64_t batch_id,
@@ -153,7 +163,7 @@ int client_post_batch(struct client *c, const char *route, json_t *body, uint64_
     int r =
         client_request(c, "POST", batch_id || more ? path : route, body, TIMEOUT_MS, &response, e);
     if (r < 0)
-        return r;
+        return explain_refusal(c, r, e);
     json_t *refused = json_object_get(response, "refused");
     size_t n = json_array_size(json_object_get(response, "ids"));
     if (n > count || (n < count && !json_is_object(refused)))
@@ -165,7 +175,7 @@ int client_post_batch(struct client *c, const char *route, json_t *body, uint64_
     json_int_t at = json_integer_value(json_object_get(refused, "index"));
     if (n < count && at >= 0 && (size_t)at < count)
         ret->refused = (size_t)at;
-    return n < count ? read_refusal(refused, e) : 0;
+    return n < count ? explain_refusal(c, read_refusal(refused, e), e) : 0;
 }
 
 /* Percent-encodes everything except unreserved URL characters. */
