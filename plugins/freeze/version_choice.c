@@ -92,6 +92,9 @@ static bool needs_copy(const struct freeze_entry *entry, enum state state, unsig
 {
     if (!frozen.reads_copies || entry->kind == FREEZE_WATCHED)
         return false;
+    /* If a removed checkpoint seemed to exist, a job that keeps the last two would delete a real one. */
+    if (entry->kind == FREEZE_DIRECTORY && !entry->is_package)
+        return false;
     if (!(use & USE_READ))
         return use & USE_STATUS ? state != UNCHANGED : state == MISSING;
     /* Through a descriptor of the snapshot's directory, a program could write to the snapshot. */

@@ -44,6 +44,13 @@ static int read_original(const struct project_files *p, const struct manifest_en
     return 0;
 }
 
+static uint64_t hash_list(uint64_t hash, const struct manifest *m)
+{
+    for (size_t i = 0; i < m->count; i++)
+        hash = hash_add(hash, m->entries[i], sizeof **m->entries + strlen(m->entries[i]->path) + 1);
+    return hash;
+}
+
 /* Includes the contents, because two quick edits can leave the same size and time. */
 static int hash_files(const struct project_files *p, uint64_t *ret, struct err *e)
 {
@@ -62,11 +69,7 @@ static int hash_files(const struct project_files *p, uint64_t *ret, struct err *
         hash = hash_add(hash, &st.st_mode, sizeof st.st_mode);
         hash = hash_add(hash, data, (size_t)entry->size);
     }
-    for (size_t i = 0; i < p->watched.count; i++) {
-        const struct manifest_entry *entry = p->watched.entries[i];
-        hash = hash_add(hash, entry, sizeof *entry + strlen(entry->path) + 1);
-    }
-    *ret = hash;
+    *ret = hash_list(hash_list(hash, &p->watched), &p->packages);
     return 0;
 }
 
@@ -131,6 +134,14 @@ static int flush_copies(const struct project_files *p, const char *dir, struct e
     return r < 0 ? r : flush(dir, "tree", e);
 }
 
+static int write_frozen_lists(const struct project_files *p, const char *dir, int fd, struct err *e)
+{
+    int r = frozen_write_checksum(dir, &p->files, e);
+    if (r == 0)
+        r = manifest_write(fd, FROZEN_WATCHED_LIST, &p->watched, e);
+    return r < 0 ? r : manifest_write(fd, FROZEN_PACKAGE_LIST, &p->packages, e);
+}
+
 static int fill(const struct project_files *p, const char *dir, struct err *e)
 {
     auto_free char *remove_script = snapshot_remove_script(p->freezes);
@@ -144,9 +155,7 @@ static int fill(const struct project_files *p, const char *dir, struct err *e)
     if (r == 0)
         r = flush_copies(p, dir, e);
     if (r == 0 && p->freezes)
-        r = frozen_write_checksum(dir, &p->files, e);
-    if (r == 0 && p->freezes)
-        r = manifest_write(fd, FROZEN_WATCHED_LIST, &p->watched, e);
+        r = write_frozen_lists(p, dir, fd, e);
     return r < 0 ? r : manifest_write(fd, MANIFEST_NAME, &p->files, e);
 }
 

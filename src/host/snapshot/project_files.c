@@ -129,10 +129,20 @@ static void add_watched(struct project_files *p, const char *name, const struct 
         manifest_add(&p->watched, name, st);
 }
 
-static void freeze_or_watch(struct project_files *p, const char *path, const struct stat *st,
-                            bool selected)
+static void add_package(struct project_files *p, const char *name)
+{
+    auto_free char *copy = text_dup(name);
+    if (strchr(name, '/') && text_same(strrchr(name, '.'), ".py"))
+        manifest_add(&p->packages, dirname(copy), NULL);
+}
+
+static void freeze_or_watch(struct project_files *p, struct freeze_selection *selection,
+                            const char *path, const struct stat *st, bool tracked)
 {
     const char *name = path + strlen(p->parent) + 1;
+    bool selected = freeze_selects(selection, path + strlen(selection->repository) + 1, tracked);
+    if (tracked)
+        add_package(p, name);
     if (selected && S_ISREG(st->st_mode))
         add_file(p, path, st);
     if (!S_ISDIR(st->st_mode) && !manifest_find(&p->files, name))
@@ -157,8 +167,7 @@ static int add_repository(struct project_files *p, const char *dir, char ***repo
         if (S_ISDIR(st.st_mode) && file_exists_under(path, "/.git"))
             strv_add(repositories, path);
         else if (p->freezes)
-            freeze_or_watch(p, path, &st,
-                            freeze_selects(&selection, paths.buf + at, at < untracked));
+            freeze_or_watch(p, &selection, path, &st, at < untracked);
         else if (S_ISREG(st.st_mode) && file_is_placeholder(path))
             text_addn(&placeholders, path, strlen(path) + 1);
         else if (S_ISREG(st.st_mode) || is_inner_link(p, path))
@@ -252,5 +261,6 @@ void project_files_done(struct project_files *p)
     free(p->first_large);
     manifest_done(&p->files);
     manifest_done(&p->watched);
+    manifest_done(&p->packages);
     *p = (struct project_files){ .freezes = p->freezes };
 }

@@ -23,7 +23,8 @@ struct project_files {
     char *parent;            /* its directory, "" for /; with `freezes`, the same as `root` */
     struct manifest files;   /* below `parent` */
     struct manifest watched; /* likewise; only with `freezes` */
-    size_t count;            /* without directories */
+    struct manifest packages; /* likewise: the directories with tracked Python files */
+    size_t count;             /* without directories */
     uint64_t bytes;
     size_t large;      /* files that were left out for their size */
     char *first_large; /* below `root`; NULL: none */

@@ -46,8 +46,8 @@ static const struct {
                                JOB_NOTE_ADVICE },
     [FOUND_WRITTEN] = { "the job wrote or removed these files, so they are no longer frozen",
                         JOB_NOTE_DETAIL },
-    [FOUND_UNREAD_FROZEN] = { "these files changed after the submission, and are frozen only for "
-                              "Python, shells and cat",
+    [FOUND_UNREAD_FROZEN] = { "these files changed after the submission, and the job did not read "
+                              "their submitted version",
                               JOB_NOTE_DETAIL },
     [FOUND_NOT_FROZEN] = { "these files are new or changed since the submission, and are not "
                            "frozen",

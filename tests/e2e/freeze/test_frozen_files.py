@@ -117,6 +117,16 @@ def test_removed_files_are_still_listed_and_imported(project):
     assert not (project.path / "train.py").exists()
 
 
+@pytest.mark.parametrize("tracked", [{}, {"runs/2/config.yaml": ""}])
+def test_renaming_a_checkpoint_does_not_make_a_rotation_delete_another(project, tracked):
+    project.commit({"rotate.py": "import os, shutil\nfor run in sorted(os.listdir('runs'))[:-2]: shutil.rmtree('runs/' + run)",
+                    **tracked})
+    project.write({f"runs/{run}/{name}": "saved" for run in "12" for name in ("model.pt", "convert.py", "code/__init__.py")})
+    job = project.hold_script("python3 rotate.py; echo runs/*; [ ! -e runs/2 ]; mkdir -p runs/2/logs")
+    project.shell("mv runs/2 runs/2-best")
+    assert project.finish(job) == "runs/1 runs/2-best\n" and project.read("runs/1/model.pt") == "saved"
+
+
 def test_searches_find_what_they_find_in_a_shell(project):
     search = ("find . -name '*.yaml' -o -name '*.jpg' | sort; tar c --exclude .git --exclude '*.out' . | tar t | sort\n"
               "python3 -c 'import pathlib; print(sorted(pathlib.Path().rglob(\"*.yaml\")))'")

@@ -113,6 +113,8 @@ int frozen_snapshot_read(const char *dir, struct frozen_snapshot *ret, struct er
     if (fd < 0)
         return err_sys(e, "cannot open it");
     int r = manifest_read(fd, MANIFEST_NAME, &ret->copies, e);
+    if (r == 0)
+        r = manifest_read(fd, FROZEN_PACKAGE_LIST, &ret->packages, e);
     return r < 0 ? r : manifest_read(fd, FROZEN_WATCHED_LIST, &ret->watched, e);
 }
 
@@ -131,15 +133,17 @@ void frozen_snapshot_done(struct frozen_snapshot *s)
     free(take_ptr(s->project));
     manifest_done(&s->copies);
     manifest_done(&s->watched);
+    manifest_done(&s->packages);
 }
 
 /* ---- a job's table ---- */
 
-static void add_entry(struct text *table, const char *path, enum freeze_kind kind,
-                      const struct manifest_entry *file)
+static void add_entry(const struct frozen_snapshot *s, struct text *table, const char *path,
+                      enum freeze_kind kind, const struct manifest_entry *file)
 {
     struct freeze_entry entry = freeze_key(path);
     entry.kind = (uint8_t)kind;
+    entry.is_package = manifest_find(&s->packages, path) != NULL;
     if (file) {
         entry.size = file->size;
         entry.mtime_ns = file->mtime_ns;
@@ -159,15 +163,15 @@ static void build_table(const struct frozen_snapshot *s, struct text *table)
     /* The project itself, and the last components with which a path can name any directory. */
     static const char *const directories[] = { "", ".", ".." };
     for (size_t i = 0; i < ARRAY_LEN(directories); i++)
-        add_entry(table, directories[i], FREEZE_DIRECTORY, NULL);
+        add_entry(s, table, directories[i], FREEZE_DIRECTORY, NULL);
     for (size_t i = 0; i < s->copies.count; i++) {
         const struct manifest_entry *file = s->copies.entries[i];
-        add_entry(table, file->path, kind_of_copy(file), file);
+        add_entry(s, table, file->path, kind_of_copy(file), file);
     }
     for (size_t i = 0; i < s->watched.count; i++) {
         const struct manifest_entry *file = s->watched.entries[i];
         if (file->size != MANIFEST_DIRECTORY)
-            add_entry(table, file->path, FREEZE_WATCHED, file);
+            add_entry(s, table, file->path, FREEZE_WATCHED, file);
     }
     size_t size = sizeof(struct freeze_entry);
     qsort(table->buf, table->len / size, size, freeze_compare);

@@ -13,11 +13,12 @@
 #include "host/snapshot/manifest.h"
 
 #define FROZEN_WATCHED_LIST "watched"
+#define FROZEN_PACKAGE_LIST "packages"
 
 struct frozen_snapshot {
     char *dir;
     char *project;
-    struct manifest copies, watched; /* below the project */
+    struct manifest copies, watched, packages; /* below the project */
 };
 
 /* The project of the snapshot `dir`. No I/O. Caller frees. */

@@ -6,6 +6,7 @@
  *     tree/       the copies of the scripts and settings; it stands for /home/a/net
  *     manifest    the list of the copies (host/snapshot/manifest.h)
  *     watched     the same for other files of the project, which have no copy
+ *     packages    the same for the directories in which git tracks Python files
  *     checksum    the hash of the copies
  *     written/    a file for each path that a job has written, which is then no longer frozen
  *     kept/       the later edits that such a write has replaced
@@ -43,7 +44,7 @@ enum freeze_fact {
     FREEZE_WROTE,
     FREEZE_KEPT_EDIT,
     FREEZE_REFUSED_WRITE,
-    FREEZE_FACTS_MAX = 7,
+    FREEZE_FACTS_MAX = 6,
 };
 
 struct freeze_entry {
@@ -52,6 +53,7 @@ struct freeze_entry {
     uint64_t path_hash;              /* of the path below the project */
     int64_t size, mtime_ns;          /* at submission */
     uint8_t kind;                    /* enum freeze_kind */
+    uint8_t is_package;              /* a directory in the list `packages` */
     uint8_t facts[FREEZE_FACTS_MAX]; /* 0 or 1 for each enum freeze_fact */
 };
 
