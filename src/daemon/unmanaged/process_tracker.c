@@ -21,6 +21,16 @@ bool tracked_process_is_unmanaged(const struct tracked_process *v)
     return v->whose == PROCESS_CLASS_UNMANAGED && !v->left_us;
 }
 
+bool tracked_process_is_on(const struct tracked_process *v, const char *uuid)
+{
+    return !v->left_us && strcmp(v->part.gpu_uuid, uuid) == 0;
+}
+
+bool tracked_process_is_tolerated(const struct tracked_process *v)
+{
+    return process_standing(v->whose, v->much_memory) == OWNERSHIP_EXEMPT;
+}
+
 void process_tracker_begin(struct process_tracker *all)
 {
     for (size_t i = 0; i < all->count; i++)

@@ -72,6 +72,10 @@ bool process_tracker_end(struct process_tracker *all, int64_t now_us);
 
 /* Is the process still present, and of class PROCESS_CLASS_UNMANAGED? */
 bool tracked_process_is_unmanaged(const struct tracked_process *v);
+/* Is it still present, and on that GPU or one of its slices? */
+bool tracked_process_is_on(const struct tracked_process *v, const char *uuid);
+/* Is it a display server, a monitor or another program that never keeps a job waiting? */
+bool tracked_process_is_tolerated(const struct tracked_process *v);
 
 /* Serializes the present and recently exited unmanaged processes, for a restart in this boot. */
 json_t *process_tracker_to_json(const struct process_tracker *all);

@@ -1,0 +1,128 @@
+/* Marks the GPUs, slices and memory that unmanaged processes hold in the inventory. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/macros.h"
+#include "core/gpu/shared_gpu_capacity.h"
+#include "daemon/daemon.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/unmanaged/internal.h"
+
+/* The capacity of a shared GPU has at least this much headroom. */
+#define NEGLIGIBLE_BYTES (UINT64_C(256) << 20)
+
+static struct inventory_allocation *find_part(struct inventory_gpu *c, const struct allocation *p)
+{
+    if (p->kind == ALLOCATION_GPU)
+        return &c->part;
+    for (size_t i = 0; i < c->gpu.slice_count; i++)
+        if (c->gpu.slices[i].gi == p->gi && c->gpu.slices[i].ci == p->ci)
+            return &c->slices[i];
+    return NULL;
+}
+
+static struct holder holder_of(const struct tracked_process *v)
+{
+    struct holder h = { .kind = HOLDER_UNMANAGED, .pid = v->pid, .since_boot_us = v->began_us };
+    memcpy(h.name, v->name, sizeof v->name);
+    (void)snprintf(h.user, sizeof h.user, "%d", (int)v->uid); /* named only for display */
+    return h;
+}
+
+/* On a shared GPU, that much of the outside memory becomes the holder's share. */
+static void hold(struct inventory_gpu *c, struct inventory_allocation *part, const struct holder *h,
+                 uint64_t bytes)
+{
+    if (part->holder.kind != HOLDER_NOBODY)
+        return;
+    if (part != &c->part || c->mode != MODE_SHARED) {
+        part->holder = *h;
+        return;
+    }
+    inventory_add_share(c, bytes, h);
+    c->outside_bytes -= MIN_OF(c->outside_bytes, bytes);
+}
+
+static bool has_lease_share(const struct inventory_gpu *c)
+{
+    for (size_t i = 0; i < c->share_count; i++)
+        if (c->shares[i].holder.kind == HOLDER_LEASE)
+            return true;
+    return false;
+}
+
+static bool reports_used_memory(const struct gpu *gpu)
+{
+    if (gpu->mig_now || gpu_name_is_coherent(gpu->gpu_model.name))
+        return false;
+    return gpu->known & KNOWN_MEMORY;
+}
+
+/* A process without a size is taken to have all the unlisted memory. */
+static uint64_t take_memory(const struct inventory_gpu *c, const struct tracked_process *v,
+                            uint64_t *unlisted_bytes)
+{
+    uint64_t bytes = *unlisted_bytes;
+    if (v->mem_bytes != UINT64_MAX)
+        return v->mem_bytes;
+    *unlisted_bytes = 0;
+    return reports_used_memory(&c->gpu) ? bytes : sharing_capacity_bytes(&c->gpu);
+}
+
+/* Returns the part of `unlisted_bytes` that the processes on the GPU do not explain. */
+static uint64_t mark_processes(const struct daemon *d, struct inventory_gpu *c, bool tolerate_all,
+                               uint64_t unlisted_bytes)
+{
+    const struct process_tracker *all = &d->unmanaged->visitors;
+    for (size_t i = 0; i < all->count; i++) {
+        const struct tracked_process *v = all->list[i];
+        struct inventory_allocation *part =
+            tracked_process_is_on(v, c->gpu.uuid) ? find_part(c, &v->part) : NULL;
+        struct holder h = holder_of(v);
+        if (!part)
+            continue;
+        if (tolerate_all || tracked_process_is_tolerated(v))
+            part->in_use = true; /* jobs run beside it, but what it has open cannot be destroyed */
+        else if (!has_lease_share(c))
+            hold(c, part, &h, take_memory(c, v, &unlisted_bytes));
+    }
+    return unlisted_bytes;
+}
+
+static void mark_whole_queue_gpu(const struct daemon *d, const struct outside_use *use,
+                                 struct inventory_gpu *c)
+{
+    enum outside_verdict verdict = outside_verdict(use, d->personal);
+    bool leaves_gpu = d->personal && verdict == OUTSIDE_LEAVES_GPU;
+    c->outside_bytes = use->bytes;
+    c->outside_busy = verdict == OUTSIDE_WORKS;
+    uint64_t unlisted_bytes = mark_processes(d, c, leaves_gpu, use->unlisted_bytes);
+    bool hidden = use->large && unlisted_bytes > NEGLIGIBLE_BYTES;
+    if (hidden && !c->quarantined)
+        hold(c, &c->part, &(struct holder){ .kind = HOLDER_UNMANAGED, .name = "(unlisted)" },
+             unlisted_bytes);
+}
+
+static void mark_gpu(const struct daemon *d, const struct outside_use *use, struct inventory_gpu *c)
+{
+    c->outside_bytes = 0;
+    c->outside_busy = false;
+    if (c->pool == POOL_QUEUE && !c->gpu.mig_now)
+        mark_whole_queue_gpu(d, use, c);
+    else
+        (void)mark_processes(d, c, false, use->unlisted_bytes); /* the rest has no holder */
+    if (c->outside_bytes <= NEGLIGIBLE_BYTES)
+        c->outside_bytes = 0;
+}
+
+void unmanaged_mark_allocations(struct daemon *d)
+{
+    static const struct outside_use none;
+    struct inventory *inv = gpus_cached_inventory(d);
+    if (!d->unmanaged)
+        return;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu_record *m = gpus_find(d, inv->gpus[i].gpu.uuid);
+        mark_gpu(d, m ? &m->outside : &none, &inv->gpus[i]);
+    }
+}
