@@ -1464,7 +1464,7 @@ components:
         ending: {type: boolean, description: The end of maintenance was requested}
         trouble: {type: string, nullable: true, description: The reason why maintenance is blocked}
         holders: {type: array, items: {type: string}, description: "In phase `draining`, the holders of the GPUs. In phase `waiting`, the processes that have them open. In phase `away`, a note on processes that could not be checked"}
-        drained_by_wall_us: {type: integer, nullable: true, description: "In phase `draining`, the time by which the jobs and leases end. Null if one has no limit"}
+        drained_by_wall_us: {type: integer, nullable: true, description: "In phase `draining`, the time by which the jobs and leases end. Null if one has no limit, or an unmanaged process is waited for"}
         bookings: {type: array, items: {type: string}, description: "The bookings of the GPUs from now until a day after the drain ends, or for a week if that time is unknown"}
         out:
           type: array

@@ -13,3 +13,10 @@ def leases(divvy: harness.Divvy) -> list[dict]:
 
 def card(divvy, gpu):
     return divvy.json("gpus")["cards"][gpu]
+
+
+def end_without_quiet_time(divvy, process):
+    """Kills an unmanaged process. The reload frees its GPU at once, instead of 20 seconds later."""
+    process.kill()
+    process.wait()
+    divvy.run("reload")

@@ -255,7 +255,7 @@ def test_lab_as_an_ordinary_user(box):
         server.first_day({"user1": "nlp-lab", "user2": "nlp-lab"}, modes={"gpu2": "shared"})
         share = server.submit("user2", "--gpu-mem", "12G", "--card", "4090", "--name", "notebook", "--time", "1h")
         assert server.gpus_of(share) == [2]
-        server.start_program("python", 3, "2G", "user2")
+        server.start_program("python", 3, "4G", "user2")
         server.shell("divvy lease gpu1 --for user1 --time 1h -- deadline")
         login = ["setpriv", "--reuid=user1", "--regid=users", "--init-groups"]
         with Window(box.folder, [*server.enter, *login, "divvy", "top"], server.env) as window:

@@ -78,6 +78,8 @@ static void holder_format(struct text *t, const struct inventory *inv,
             text_add(t, "in use");
         else if (!h->pid && h->kind == HOLDER_UNMANAGED)
             text_add(t, "an unlisted process");
+        else if (detail == HOLDER_DETAIL_FULL && !p && h->name[0]) /* it has just ended */
+            text_addf(t, "pid %d %s", (int)h->pid, h->name);
         else
             add_process(t, detail == HOLDER_DETAIL_FULL ? p : NULL, h->pid, options);
         if (detail == HOLDER_DETAIL_FULL && p && p->job_id)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/gpu/gpu_address.h"
+#include "core/gpu/unmanaged_process.h"
 #include "core/plan/layout_instances.h"
 
 static const char *const verdict_words[] = {
@@ -105,13 +106,21 @@ static void add_blocker(struct planning *p, size_t slice)
     add_user(p, where.buf, &p->from->slices[slice].holder);
 }
 
-/* Every holder on the GPU blocks a MIG mode change. Returns false if there is none. */
+/* Every holder or unmanaged process blocks a MIG mode change. Returns false if there is none. */
 static bool refuse_mode_change(struct planning *p, enum reason_code code)
 {
     auto_free char *gpu = text_fmt("gpu%u", p->gpu->ordinal);
-    if (inventory_gpu_free(p->from))
+    bool is_free = inventory_gpu_free(p->from);
+    const struct gpu_process *idle = is_free ? unmanaged_process_on(p->gpu, NULL) : NULL;
+    if (is_free && !idle)
         return false;
     refuse(p, LAYOUT_BUSY, code, "", "");
+    if (idle) {
+        struct holder h = { .kind = HOLDER_UNMANAGED, .pid = idle->pid };
+        text_fit(h.name, sizeof h.name, idle->name);
+        text_make_printable(h.name);
+        add_user(p, gpu, &h);
+    }
     if (p->from->holder.kind != HOLDER_NOBODY)
         add_user(p, gpu, &p->from->holder);
     for (size_t i = 0; i < p->from->share_count; i++)

@@ -394,11 +394,12 @@ static bool is_idle_and_unhealthy(const struct inventory_gpu *c)
     return sick && inventory_gpu_free(c);
 }
 
-/* A shared GPU with too little unallocated memory or compute. */
+/* A GPU with too little unallocated memory or compute. */
 static void add_share_totals(struct reason *r, const struct search_gpu *c,
                              const struct request *asks)
 {
-    share_rejection_add_totals(r, c->from, asks);
+    if (c->from->mode == MODE_SHARED)
+        share_rejection_add_totals(r, c->from, asks);
     if (inventory_excess_bytes(c->from))
         reason_add(r, &(struct reason_clause){ .code = REASON_GPU_OVERUSED,
                                                .gpu = c->from->gpu.ordinal,

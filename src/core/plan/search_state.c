@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "core/gpu/shared_gpu_capacity.h"
+#include "core/gpu/unmanaged_process.h"
 
 #define LARGE_SHARE_DIVISOR 2 /* a share above half a GPU is large */
 
@@ -101,6 +102,7 @@ static void add_shares(struct search_gpu *c, struct search_view view)
     if (view.nobody)
         return;
     c->mps_blocks_apply = true;
+    c->outside_memory = c->from->outside_bytes > 0;
     c->outside_busy = c->from->outside_busy;
     if (c->from->share_count)
         c->compute = inventory_compute_load(c->from, view.at_boot_us);
@@ -213,8 +215,10 @@ bool search_gpu_withholds_whole(const struct search_gpu *c, const struct request
 
 bool search_gpu_lacks_memory_now(const struct search_gpu *c, const struct request *r)
 {
-    if (c->from->mode != MODE_SHARED || r->kind != REQUEST_BY_SIZE || !c->from->outside_bytes)
+    if (!c->outside_memory || r->kind != REQUEST_BY_SIZE)
         return false;
+    if (c->from->mode != MODE_SHARED)
+        return unmanaged_process_leaves_too_little(c->from, r);
     /* A larger request names the GPU rather than an amount. */
     return r->mem_bytes > c->left_bytes && r->mem_bytes <= sharing_capacity_bytes(&c->from->gpu);
 }

@@ -57,7 +57,7 @@ struct search_gpu {
     enum search_mig_switch mig_switch; /* the mode change that this search plans */
     bool no_share;                     /* the rules forbid shares */
     uint32_t contention;               /* a share goes where this is lowest */
-    bool outside_busy;                 /* false in the view without holders */
+    bool outside_busy, outside_memory; /* false in the view without holders */
     bool mps_blocks_apply;             /* false in the view without holders */
     uint64_t left_bytes;               /* shared GPU: memory still available for shares */
     struct compute_load compute;       /* shared GPU: the claims on its time */

@@ -4,6 +4,7 @@
 
 #include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
+#include "core/gpu/unmanaged_process.h"
 #include "core/job/share_time.h"
 #include "core/plan/fit_test.h"
 #include "core/plan/share_rejection.h"
@@ -34,9 +35,11 @@ static const struct holder *last_holder(const struct inventory_gpu *c, uint32_t 
     return last;
 }
 
-/* True if programs outside Divvy leave too little memory for the share, even without any job. */
+/* True if programs outside Divvy leave too little memory for the request, even without any job. */
 static bool outside_leaves_too_little(const struct inventory_gpu *c, const struct request *asks)
 {
+    if (unmanaged_process_leaves_too_little(c, asks))
+        return true;
     return sharing_can_serve(c, asks) &&
            asks->mem_bytes + c->outside_bytes > sharing_capacity_bytes(&c->gpu);
 }
@@ -57,9 +60,10 @@ static void add_gpu(struct reason *r, const struct inventory_gpu *c, const struc
         clause.holder.since_boot_us = clause.holder.until_boot_us = 0;
         clause.until_wall_us = reason_timestamp(h->until_boot_us, now);
     }
-    if (h || !outside_leaves_too_little(c, asks))
+    bool only_outside = !h && outside_leaves_too_little(c, asks);
+    if (!only_outside)
         reason_add(r, &clause);
-    if (inventory_excess_bytes(c) && sharing_can_serve(c, asks))
+    if (inventory_excess_bytes(c) && (only_outside || sharing_can_serve(c, asks)))
         reason_add(r, &(struct reason_clause){ .code = REASON_GPU_OVERUSED,
                                                .gpu = c->gpu.ordinal,
                                                .used = inventory_excess_bytes(c) });

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/macros.h"
+#include "core/gpu/shared_gpu_capacity.h"
 
 #define LARGE_BYTES (UINT64_C(2) << 30)
 #define LARGE_PARTS 10
@@ -136,11 +137,18 @@ void outside_use_update(struct outside_use *u, const struct gpu *c, const struct
     u->sampled_us = s->now_us;
 }
 
-enum outside_verdict outside_verdict(const struct outside_use *u, bool personal)
+enum outside_verdict outside_verdict(const struct outside_use *u)
 {
     if (u->busy)
         return OUTSIDE_WORKS;
-    if (u->large || (u->computes && !personal))
+    if (u->large)
         return OUTSIDE_LEAVES_MEMORY;
     return OUTSIDE_LEAVES_GPU;
+}
+
+bool outside_leaves_gpu(const struct outside_use *u, const struct gpu *c)
+{
+    if (u->computes && sharing_is_exclusive(c))
+        return false;
+    return outside_verdict(u) == OUTSIDE_LEAVES_GPU;
 }

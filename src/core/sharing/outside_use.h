@@ -6,7 +6,7 @@
  * manages count their page cache as used, so there the list decides. Not for MIG. Does no I/O.
  *
  *     outside_use_update(&use, &gpu, &sample);    // with each snapshot
- *     if (outside_verdict(&use, personal) == OUTSIDE_LEAVES_GPU) …
+ *     if (outside_verdict(&use) == OUTSIDE_LEAVES_GPU) …
  */
 #ifndef DIVVY_CORE_SHARING_OUTSIDE_USE_H
 #define DIVVY_CORE_SHARING_OUTSIDE_USE_H
@@ -53,12 +53,12 @@ enum outside_verdict {
 };
 
 /*
- *     outside                              personal queue    system queue
- *     graphics, or little unlisted memory  LEAVES_GPU        LEAVES_GPU
- *     small, idle compute processes        LEAVES_GPU        LEAVES_MEMORY
- *     large and idle, listed or not        LEAVES_MEMORY     LEAVES_MEMORY
- *     busy                                 WORKS             WORKS
+ *     graphics, little unlisted memory, or small idle compute processes   LEAVES_GPU
+ *     large and idle, listed or not                                       LEAVES_MEMORY
+ *     busy                                                                WORKS
  */
-enum outside_verdict outside_verdict(const struct outside_use *u, bool personal);
+enum outside_verdict outside_verdict(const struct outside_use *u);
+/* True for OUTSIDE_LEAVES_GPU, unless the compute mode admits only the process that is there. */
+bool outside_leaves_gpu(const struct outside_use *u, const struct gpu *c);
 
 #endif

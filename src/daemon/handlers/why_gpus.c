@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "core/gpu/unmanaged_process.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/users/users.h"
@@ -160,7 +161,8 @@ static void add_booking(const struct daemon *d, const struct inventory_gpu *c, s
 static void add_outside_memory(const struct inventory_gpu *c, struct reason *r)
 {
     AUTO(text) struct text size = TEXT_INIT;
-    if (c->mode != MODE_SHARED || !c->outside_bytes)
+    bool idle_process = inventory_gpu_free(c) && unmanaged_process_on(&c->gpu, NULL);
+    if (!c->outside_bytes || (c->mode != MODE_SHARED && !idle_process))
         return;
     text_add_size(&size, c->outside_bytes);
     add_words(r, "%sother programs use %s", r->count ? "" : "no jobs, but ", size.buf);

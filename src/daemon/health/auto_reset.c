@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "core/gpu/unmanaged_process.h"
 #include "daemon/health/internal.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/events/gpu_log.h"
@@ -26,6 +27,8 @@ static bool loses_slices(const struct inventory_gpu *c)
 
 static bool is_empty(struct daemon *d, const struct inventory_gpu *c)
 {
+    if (unmanaged_process_on(&c->gpu, NULL))
+        return false;
     return c->pool == POOL_QUEUE && inventory_gpu_free(c) && !c->reserved[0] && !loses_slices(c) &&
            !reconfig_affects_gpu(d, c->gpu.uuid);
 }

@@ -204,7 +204,8 @@ int account_of_user(struct daemon *d, const struct api_caller *who, const char *
     if (!first && d->config.account_count && !who->is_operator)
         return err_set(
             e, -EACCES,
-            "%s may not submit jobs yet. Log in again if you were just added to a group. "
+            "%s may not submit jobs yet. Log in again if you were just added to a group; "
+            "in tmux, run newgrp GROUP. "
             "Administrators: add %s, or a group of theirs, under accounts: in %s",
             user, user, d->paths.config);
     *ret = intern(d, first ? first : user);

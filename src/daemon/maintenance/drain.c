@@ -5,6 +5,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/maintenance/internal.h"
+#include "daemon/unmanaged/unmanaged.h"
 
 /* The minute lets a job with `--time 1h` start. */
 #define SHORT_JOB_US (CLOCK_HOUR + CLOCK_MINUTE)
@@ -38,18 +39,25 @@ static int64_t latest_end_us(const struct daemon *d, const struct holder *h, str
     return MIN_OF(limit_us, stop_us);
 }
 
+static void add_holder(const struct daemon *d, const struct holder *h, struct now now,
+                       struct drain *drain)
+{
+    int64_t began_boot_us = now.boot_us - (now.wall_us - d->maintenance->began_wall_us);
+    drain->waits = true;
+    drain->admits |= h->since_boot_us <= began_boot_us;
+    drain->ends_boot_us = MAX_OF(drain->ends_boot_us, latest_end_us(d, h, now));
+}
+
 static void add_holders(const struct daemon *d, const struct inventory_gpu *c, struct now now,
                         struct drain *drain)
 {
-    int64_t began_boot_us = now.boot_us - (now.wall_us - d->maintenance->began_wall_us);
     const struct inventory_allocation *p;
-    for (size_t i = 0; (p = inventory_allocation(c, i)); i++) {
-        if (!is_awaited(d, &p->holder))
-            continue;
-        drain->waits = true;
-        drain->admits |= p->holder.since_boot_us <= began_boot_us;
-        drain->ends_boot_us = MAX_OF(drain->ends_boot_us, latest_end_us(d, &p->holder, now));
-    }
+    struct holder process;
+    for (size_t i = 0; (p = inventory_allocation(c, i)); i++)
+        if (is_awaited(d, &p->holder))
+            add_holder(d, &p->holder, now, drain);
+    for (size_t at = 0; unmanaged_next_awaited(d, c->gpu.uuid, &at, &process);)
+        add_holder(d, &process, now, drain);
 }
 
 struct drain drain_observe(const struct daemon *d, struct now now)

@@ -6,9 +6,10 @@
  *     only jobs that started later run      no                 yes
  *     no job runs                           no                 no
  *
- * A lease counts as a job. In the first stage the maintenance is a window (windows.h) without an
- * end. It begins when those jobs end at the latest, but at most an hour from now, because most jobs
- * end well before their limits. All three functions read the cached inventory.
+ * A lease counts as a job, and an unmanaged process as one without a limit. In the first stage the
+ * maintenance is a window (windows.h) without an end. It begins when those jobs end at the latest,
+ * but at most an hour from now, because most jobs end well before their limits. All three functions
+ * read the cached inventory.
  */
 #ifndef DIVVY_DAEMON_MAINTENANCE_DRAIN_H
 #define DIVVY_DAEMON_MAINTENANCE_DRAIN_H
@@ -21,7 +22,7 @@ struct daemon;
 struct inventory_gpu;
 
 struct drain {
-    bool waits;             /* a job or lease holds one of the GPUs */
+    bool waits;             /* a job, lease or unmanaged process uses one of the GPUs */
     bool admits;            /* one of them is from before `begin` */
     int64_t ends_boot_us;   /* when the last one ends at the latest; INT64_MAX: one has no limit */
     int64_t ends_wall_us;   /* the same for people, rounded up to a minute; 0: unknown */

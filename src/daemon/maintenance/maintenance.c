@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/strv.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/maintenance/drain.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/reconfig/mode_services.h"
 #include "daemon/layouts/layouts.h"
@@ -215,7 +216,7 @@ static bool drained(struct daemon *d)
     for (size_t i = 0; i < inv->gpu_count; i++)
         if (maintenance_has(d->maintenance, inv->gpus[i].gpu.uuid) && has_job(d, &inv->gpus[i]))
             return false;
-    return true;
+    return !drain_observe(d, clock_now()).waits;
 }
 
 static const char *name_of(uid_t uid, void *arg)

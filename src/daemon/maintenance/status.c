@@ -7,6 +7,7 @@
 #include "daemon/maintenance/windows.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/api/route.h"
+#include "daemon/unmanaged/unmanaged.h"
 
 bool maintenance_covers(const struct daemon *d, const char *uuid)
 {
@@ -31,6 +32,28 @@ void maintenance_mark(struct daemon *d)
     }
 }
 
+static bool is_holder(const struct inventory_gpu *c, pid_t pid)
+{
+    const struct inventory_allocation *p;
+    for (size_t i = 0; (p = inventory_allocation(c, i)); i++)
+        if (p->holder.kind == HOLDER_UNMANAGED && p->holder.pid == pid)
+            return true;
+    return false;
+}
+
+static void add_other_processes(const struct daemon *d, const struct inventory_gpu *c, json_t *list)
+{
+    struct holder h;
+    for (size_t at = 0; unmanaged_next_awaited(d, c->gpu.uuid, &at, &h);) {
+        AUTO(text) struct text t = TEXT_INIT;
+        if (is_holder(c, h.pid))
+            continue;
+        text_addf(&t, "gpu%u: ", c->gpu.ordinal);
+        holder_add_text(&t, &h, (struct now){ .boot_us = 0 });
+        json_add(list, json_string(t.buf));
+    }
+}
+
 /* The holders that draining waits for, and any unmanaged processes. */
 static json_t *holders(const struct daemon *d)
 {
@@ -52,6 +75,8 @@ static json_t *holders(const struct daemon *d)
             /* on failure the list is only shorter */
             (void)json_array_append_new(list, json_string(t.buf));
         }
+        if (maintenance_has(d->maintenance, c->gpu.uuid))
+            add_other_processes(d, c, list);
     }
     return list;
 }

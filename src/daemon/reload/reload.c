@@ -207,6 +207,7 @@ static int reload_request(struct daemon *d, struct err *e)
     if (r == 0 && !s->pending && same(&file, &s->active)) {
         log_line(LOG_NOTE, "nothing to reload: %s is unchanged", d->paths.config);
         timeslices_reapply(d);
+        unmanaged_end_quiet_times(d); /* as the reload of a changed file does */
         return 0;
     }
     if (r == 0)

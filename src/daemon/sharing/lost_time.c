@@ -37,8 +37,7 @@ static bool has_neighbor(const struct inventory_gpu *c, uint64_t job_id)
     for (size_t i = 0; i < c->share_count; i++)
         if (is_neighbor(&c->gpu, &c->shares[i].holder, job_id))
             return true;
-    for (size_t i = 0; i < c->gpu.process_count;
-         i++) /* in a personal queue, it may hold no share */
+    for (size_t i = 0; i < c->gpu.process_count; i++) /* a small idle one holds no share */
         if (c->gpu.processes[i].ownership == OWNERSHIP_UNMANAGED &&
             process_is_resolved(&c->gpu.processes[i]))
             return c->share_count > 0;

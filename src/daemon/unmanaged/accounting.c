@@ -57,18 +57,30 @@ static int find_account(struct daemon *d, uid_t uid, const char **ret, bool *ret
     struct err e = ERR_INIT;
     const struct user_groups *p = groups_of(d->unmanaged, uid);
     struct api_caller caller = { .uid = uid, .gid = (gid_t)-1 };
-    if (p) {
+    auto_free gid_t *listed = NULL; /* a tmux session can be older than the user's groups */
+    int r = users_listed_groups(d, uid, &listed, &caller.group_count);
+    if (r == -EIO)
+        return r;
+    caller.groups = listed;
+    if (r < 0 && p) {
         caller.gid = p->gid;
         caller.groups = p->groups;
         caller.group_count = p->group_count;
     }
-    int r = account_of(d, &caller, NULL, ret, &e);
+    r = account_of(d, &caller, NULL, ret, &e);
     if (r == -EIO)
         return r;
     *ret_share = r == 0;
     if (r < 0)
         *ret = user_name(d, uid);
     return 0;
+}
+
+void unmanaged_prepare_account(struct daemon *d, uid_t uid)
+{
+    const char *account;
+    bool has_share;
+    (void)find_account(d, uid, &account, &has_share); /* only for its lookups */
 }
 
 /* ---- sampling ---- */

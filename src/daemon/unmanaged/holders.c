@@ -1,6 +1,5 @@
 /* Marks the GPUs, slices and memory that unmanaged processes hold in the inventory. */
 #include <stdio.h>
-#include <string.h>
 
 #include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
@@ -21,10 +20,11 @@ static struct inventory_allocation *find_part(struct inventory_gpu *c, const str
     return NULL;
 }
 
-static struct holder holder_of(const struct tracked_process *v)
+struct holder unmanaged_holder(const struct tracked_process *v)
 {
     struct holder h = { .kind = HOLDER_UNMANAGED, .pid = v->pid, .since_boot_us = v->began_us };
-    memcpy(h.name, v->name, sizeof v->name);
+    /* A holder has room for a longer name than a process. */
+    (void)snprintf(h.name, sizeof h.name, "%s%s", v->name, v->left_us ? " (just ended)" : "");
     (void)snprintf(h.user, sizeof h.user, "%d", (int)v->uid); /* named only for display */
     return h;
 }
@@ -78,7 +78,7 @@ static uint64_t mark_processes(const struct daemon *d, struct inventory_gpu *c, 
         const struct tracked_process *v = all->list[i];
         struct inventory_allocation *part =
             tracked_process_is_on(v, c->gpu.uuid) ? find_part(c, &v->part) : NULL;
-        struct holder h = holder_of(v);
+        struct holder h = unmanaged_holder(v);
         if (!part)
             continue;
         if (tolerate_all || tracked_process_is_tolerated(v))
@@ -89,14 +89,53 @@ static uint64_t mark_processes(const struct daemon *d, struct inventory_gpu *c, 
     return unlisted_bytes;
 }
 
+/* An idle process prevents MIG, so jobs get the whole GPU without a vain attempt to enable it. */
+static void block_mig_mode(const struct daemon *d, struct inventory_gpu *c)
+{
+    const struct process_tracker *all = &d->unmanaged->visitors;
+    if (!c->gpu.mig_capable || (c->mode != MODE_AUTO && c->mode != MODE_SLICES))
+        return;
+    for (size_t i = 0; i < all->count && !c->mig_mode_blocked; i++) {
+        const struct tracked_process *v = all->list[i];
+        if (!tracked_process_is_on(v, c->gpu.uuid) || !tracked_process_is_unmanaged(v))
+            continue;
+        auto_free char *why = text_fmt("pid %d %s has the GPU open", (int)v->pid, v->name);
+        text_fit(c->in_the_way, sizeof c->in_the_way, why);
+        c->mig_mode_blocked = c->mig_stuck = true;
+    }
+}
+
+/* The next run may have begun, and then has some of the kept memory already. */
+static void mark_quiet_times(const struct daemon *d, struct inventory_gpu *c)
+{
+    const struct unmanaged_state *s = d->unmanaged;
+    for (size_t i = 0; i < s->quiet.count; i++) {
+        const struct tracked_process *v = &s->quiet.ended[i];
+        bool here = text_same(v->part.gpu_uuid, c->gpu.uuid);
+        struct inventory_allocation *part = here ? find_part(c, &v->part) : NULL;
+        if (!part)
+            continue;
+        struct holder h = unmanaged_holder(v);
+        if (part != &c->part || c->mode != MODE_SHARED) {
+            hold(c, part, &h, 0);
+            continue;
+        }
+        c->outside_busy = true;
+        uint64_t bytes = quiet_time_kept_bytes(v, &s->visitors);
+        if (bytes && c->holder.kind == HOLDER_NOBODY)
+            inventory_add_share(c, MIN_OF(bytes, sharing_capacity_bytes(&c->gpu)), &h);
+    }
+}
+
 static void mark_whole_queue_gpu(const struct daemon *d, const struct outside_use *use,
                                  struct inventory_gpu *c)
 {
-    enum outside_verdict verdict = outside_verdict(use, d->personal);
-    bool leaves_gpu = d->personal && verdict == OUTSIDE_LEAVES_GPU;
+    bool leaves_gpu = outside_leaves_gpu(use, &c->gpu);
     c->outside_bytes = use->bytes;
-    c->outside_busy = verdict == OUTSIDE_WORKS;
+    c->outside_busy = outside_verdict(use) == OUTSIDE_WORKS;
     uint64_t unlisted_bytes = mark_processes(d, c, leaves_gpu, use->unlisted_bytes);
+    if (leaves_gpu && inventory_gpu_free(c))
+        block_mig_mode(d, c);
     bool hidden = use->large && unlisted_bytes > NEGLIGIBLE_BYTES;
     if (hidden && !c->quarantined)
         hold(c, &c->part, &(struct holder){ .kind = HOLDER_UNMANAGED, .name = "(unlisted)" },
@@ -111,6 +150,8 @@ static void mark_gpu(const struct daemon *d, const struct outside_use *use, stru
         mark_whole_queue_gpu(d, use, c);
     else
         (void)mark_processes(d, c, false, use->unlisted_bytes); /* the rest has no holder */
+    if (c->pool == POOL_QUEUE)
+        mark_quiet_times(d, c);
     if (c->outside_bytes <= NEGLIGIBLE_BYTES)
         c->outside_bytes = 0;
 }

@@ -7,8 +7,9 @@
 #include "daemon/store/history/unmanaged_sessions.h"
 #include "daemon/unmanaged/unmanaged.h"
 #include "daemon/unmanaged/process_tracker.h"
+#include "daemon/unmanaged/quiet_time.h"
 
-/* The groups of a user's processes, which determine the account to charge. */
+/* The groups of a user's processes, which count if the user directory lists none. */
 struct user_groups {
     uid_t uid;
     gid_t gid;
@@ -29,6 +30,7 @@ struct unbilled_usage {
 
 struct unmanaged_state {
     struct process_tracker visitors;
+    struct quiet_times quiet;
     struct user_groups *payers;
     size_t payer_count, payer_alloc;
     struct unbilled_usage *unbilled;
@@ -44,11 +46,22 @@ struct unmanaged_state {
 /* Remembers a user's groups. Takes ownership of `take_groups`. */
 void unmanaged_record_groups(struct unmanaged_state *s, uid_t uid, gid_t gid, gid_t *take_groups,
                              size_t count);
+/* Starts the lookups, so that their answers are there when the usage is saved. */
+void unmanaged_prepare_account(struct daemon *d, uid_t uid);
 /* Accumulates the usage of unmanaged processes since the last snapshot. */
 void unmanaged_charge(struct daemon *d, int64_t now_us);
 /* Saves the usage and the tracked processes together, so that no time is charged twice or lost. */
 void unmanaged_save_usage(struct daemon *d);
 void unbilled_usage_done(struct unmanaged_state *s);
+
+/* ---- awaited.c ---- */
+
+/* Does `divvy maintenance` itself stop a process with this name and /proc/PID/cgroup? */
+bool unmanaged_is_listed_service(const struct daemon *d, const char *name, const char *cgroups);
+
+/* ---- holders.c ---- */
+
+struct holder unmanaged_holder(const struct tracked_process *v);
 
 /* ---- terminate.c ---- */
 

@@ -83,6 +83,18 @@ bool cgroup_is_service(const char *cgroups)
     return false;
 }
 
+bool cgroup_is_of_unit(const char *cgroups, const char *unit)
+{
+    const char *suffix = strstr(unit, ".service");
+    int len = (int)(suffix ? (size_t)(suffix - unit) : strlen(unit));
+    auto_free char *own = text_fmt("/%.*s.service", len, unit);
+    auto_free char *scope = text_fmt("/%.*s-", len, unit);
+    auto_free char *parent = text_fmt("/%.*s/", len, unit);
+    if (strstr(cgroups, own))
+        return true;
+    return cgroup_is_container(cgroups) && (strstr(cgroups, scope) || strstr(cgroups, parent));
+}
+
 bool cgroup_is_container(const char *cgroups)
 {
     return strstr(cgroups, "docker") || strstr(cgroups, "containerd") ||

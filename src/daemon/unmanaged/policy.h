@@ -56,6 +56,8 @@ bool lease_admits(const struct lease_request *l, uid_t uid, bool container);
  * because they run users' programs.
  */
 bool cgroup_is_service(const char *cgroups);
+/* Is it in this service, named with or without ".service"? Docker's containers are in "docker". */
+bool cgroup_is_of_unit(const char *cgroups, const char *unit);
 /* Is it in a container created by Docker, containerd or a kubelet? */
 bool cgroup_is_container(const char *cgroups);
 /* Was it started by the scheduler of this pool? */

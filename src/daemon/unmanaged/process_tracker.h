@@ -28,20 +28,24 @@ struct tracked_process {
     uid_t shown_uid;      /* as in the driver's process list */
     char name[64];        /* printable */
     enum process_class whose;
-    uint64_t job_id; /* the job that started it but does not hold this allocation; 0: none */
-    bool looked_up;  /* `uid` and the following fields were read from /proc */
-    bool service;    /* part of a service: never terminated */
+    uint64_t job_id;  /* the job that started it but does not hold this allocation; 0: none */
+    bool looked_up;   /* `uid` and the following fields were read from /proc */
+    bool service;     /* part of a service: never terminated */
+    bool was_managed; /* it has belonged to a job or lease */
+    bool stopped_by_maintenance; /* part of a service under `maintenance` in divvy.yaml */
     bool container, slurm, kubernetes;
-    uint32_t slurm_job; /* 0: none */
-    char attempt[32];   /* the attempt ID that it is tagged with, such as "41.1"; or "" */
-    bool much_memory;   /* uses too much memory to run beside a job */
-    uint64_t mem_bytes; /* in the last snapshot; UINT64_MAX: not reported */
+    uint32_t slurm_job;  /* 0: none */
+    char attempt[32];    /* the attempt ID that it is tagged with, such as "41.1"; or "" */
+    bool much_memory;    /* uses too much memory to run beside a job */
+    uint64_t mem_bytes;  /* in the last snapshot; UINT64_MAX: not reported */
+    uint64_t peak_bytes; /* while it worked */
     bool load_known;
     uint32_t load_percent;
     int64_t met_us;    /* first seen by this divvyd */
     int64_t began_us;  /* process start */
     int64_t since_us;  /* first on this allocation */
     int64_t seen_us;   /* last seen */
+    int64_t worked_us; /* last seen as more than a small idle context */
     int64_t unpaid_us; /* the time from here to `seen_us` is not charged yet */
     int64_t reported_us, warned_us, ended_us, killed_us;
     int64_t left_us;

@@ -105,6 +105,23 @@ static void measure(struct daemon *d, struct gpu_record *m, int64_t now_us)
     outside_use_update(&m->outside, &m->last, &s);
 }
 
+static void record_work(struct daemon *d, const struct gpu_record *m, int64_t now_us)
+{
+    const struct process_tracker *all = &d->unmanaged->visitors;
+    if (!m->last.mig_now && outside_leaves_gpu(&m->outside, &m->last))
+        return;
+    for (size_t i = 0; i < all->count; i++) {
+        struct tracked_process *v = all->list[i];
+        if (!tracked_process_is_on(v, m->row.uuid))
+            continue;
+        uint64_t bytes = v->mem_bytes == UINT64_MAX ? m->outside.unlisted_bytes : v->mem_bytes;
+        if (m->last.mig_now && !outside_is_large(v->mem_bytes, 0))
+            continue; /* on a slice, only the size tells work from an idle context */
+        v->peak_bytes = MAX_OF(v->peak_bytes, bytes);
+        v->worked_us = now_us;
+    }
+}
+
 /* ---- classification ---- */
 
 /* Converts a start time from /proc to CLOCK_BOOTTIME; 0 if unknown. */
@@ -138,6 +155,7 @@ static void look_up(struct daemon *d, struct tracked_process *v)
     v->uid = o.uid;
     v->container = o.container || cgroup_is_container(o.cgroups);
     v->service = !uid_is_regular_user(o.uid) || v->container || cgroup_is_service(o.cgroups);
+    v->stopped_by_maintenance = unmanaged_is_listed_service(d, v->name, o.cgroups);
     v->slurm = cgroup_is_of_pool(o.cgroups, POOL_SLURM);
     v->slurm_job = cgroup_slurm_job(o.cgroups);
     if (v->slurm && !v->slurm_job)
@@ -228,6 +246,9 @@ static void classify(struct daemon *d, const struct gpu_record *m, struct gpu_pr
         .uid = v->uid,
     };
     v->whose = process_class(&s);
+    if (v->whose == PROCESS_CLASS_UNMANAGED && v->looked_up)
+        unmanaged_prepare_account(d, v->uid);
+    v->was_managed |= job || s.leased;
     v->job_id = v->whose == PROCESS_CLASS_JOB ? 0 : job;
     p->ownership = process_standing(v->whose, v->much_memory);
     p->job_id = v->job_id;
@@ -336,9 +357,12 @@ void unmanaged_snapshot(struct daemon *d)
             if (s->visitors.list[i]->left_us == now_us && s->visitors.list[i]->reported_us)
                 publish(d, s->visitors.list[i], "gone");
     }
+    quiet_times_update(&s->quiet, &s->visitors);
     for (size_t i = 0; i < gpus_count(d); i++)
-        if (is_readable(gpus_at(d, i)))
+        if (is_readable(gpus_at(d, i))) {
             measure(d, gpus_at(d, i), now_us);
+            record_work(d, gpus_at(d, i), now_us);
+        }
     if (s->changed || (s->tab_count && now_us - s->charged_us >= SAVE_US))
         unmanaged_save_usage(d);
     s->needs_check = true;
@@ -465,6 +489,15 @@ void unmanaged_tick(struct daemon *d)
         unmanaged_save_usage(d);
 }
 
+void unmanaged_end_quiet_times(struct daemon *d)
+{
+    struct unmanaged_state *s = d->unmanaged;
+    quiet_times_done(&s->quiet);
+    for (size_t i = 0; i < s->visitors.count; i++)
+        s->visitors.list[i]->worked_us = 0;
+    gpus_invalidate(d);
+}
+
 void unmanaged_flush(struct daemon *d)
 {
     struct err e = ERR_INIT;
@@ -559,6 +592,7 @@ void unmanaged_done(struct daemon *d)
     if (!d->unmanaged)
         return;
     process_tracker_done(&d->unmanaged->visitors);
+    quiet_times_done(&d->unmanaged->quiet);
     unbilled_usage_done(d->unmanaged);
     free(d->unmanaged);
     d->unmanaged = NULL;

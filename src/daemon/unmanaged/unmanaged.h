@@ -7,6 +7,7 @@
  *
  *     is reported          in the inventory, the log and the event hook
  *     holds its slice      or GPU, as core/sharing/outside_use.h decides; other slices stay available
+ *     keeps it             for a short time after it ends (quiet_time.h)
  *     is charged           to fair-share, and as `outside` in the ledger, in every pool
  *     is recorded          with its peak memory and load (core/job/unmanaged_session.h)
  *     may be terminated    if divvy.yaml says so, after a warning on its user's terminals
@@ -26,6 +27,7 @@
 #include "base/parse/config_warning.h"
 
 struct daemon;
+struct holder;
 
 int unmanaged_load(struct daemon *d, struct err *e);
 void unmanaged_done(struct daemon *d);
@@ -36,10 +38,19 @@ void unmanaged_snapshot(struct daemon *d);
 void unmanaged_mark_allocations(struct daemon *d);
 /* Sends the reports, warnings and signals that are due. */
 void unmanaged_tick(struct daemon *d);
+/* Opens what is kept for work that has ended, even if no snapshot has shown its end yet. */
+void unmanaged_end_quiet_times(struct daemon *d);
 /* Before divvyd exits: saves their usage so far and commits. */
 void unmanaged_flush(struct daemon *d);
 /* Adds the usage that is not saved yet to the ledger `l`. */
 int unmanaged_usage(struct daemon *d, struct ledger *l, struct err *e);
+
+/*
+ * Iterates over the processes on a GPU that maintenance waits for before it stops any service,
+ * including those in their quiet time. Start with *at == 0. Returns false at the end.
+ */
+bool unmanaged_next_awaited(const struct daemon *d, const char *gpu_uuid, size_t *at,
+                            struct holder *ret);
 
 /* Warnings for `divvy status`: a system-wide MPS server, and PIDs that cannot be resolved. */
 void unmanaged_add_warnings(const struct daemon *d, struct config_warnings *ret);

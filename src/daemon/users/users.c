@@ -177,6 +177,27 @@ static bool is_awaited(const struct nss_entry *f, int64_t now_us)
            now_us - f->wanted_boot_us < OWNER_WAIT_US;
 }
 
+int users_listed_groups(struct daemon *d, uid_t uid, gid_t **ret, size_t *ret_count)
+{
+    struct nss_cache *cache = &d->users->directory;
+    struct now now = clock_now();
+    auto_free gid_t *groups = mem_new((strv_count(d->users->groups) + 1) * sizeof *groups);
+    size_t count = 0;
+    for (char **name = d->users->groups; name && *name; name++)
+        if (users_group_id(d, *name, &groups[count]) &&
+            !nss_cache_is_unlisted(cache, uid, groups[count], now, NULL))
+            count++;
+    nss_workers_run(&d->users->workers);
+    const struct nss_entry *f = map_get(&cache->members, uid);
+    if (!f || f->learnt_boot_us == INT64_MIN)
+        return is_awaited(f, now.boot_us) ? -EIO : -ENOENT;
+    if (f->state != LOOKUP_FOUND || !count)
+        return -ENOENT;
+    *ret = take_ptr(groups);
+    *ret_count = count;
+    return 0;
+}
+
 bool users_owners_resolved(struct daemon *d)
 {
     const struct nss_cache *cache = &d->users->directory;

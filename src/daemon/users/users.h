@@ -66,6 +66,11 @@ int users_check_owner(struct daemon *d, uid_t uid, const char *name, struct err 
 struct api_caller users_current_identity(struct daemon *d, const struct api_caller *stored);
 /* The same for a user whose groups were not stored: it starts from all groups in divvy.yaml. */
 struct api_caller users_presumed_identity(struct daemon *d, uid_t uid);
+/*
+ * Only the groups in divvy.yaml that the directory is known to list the user in; the caller frees
+ * them. Returns -EIO while the first answer is worth waiting for, and -ENOENT if there are none.
+ */
+int users_listed_groups(struct daemon *d, uid_t uid, gid_t **ret, size_t *ret_count);
 /* False while the first lookups of owners since divvyd started are worth waiting for. */
 bool users_owners_resolved(struct daemon *d);
 

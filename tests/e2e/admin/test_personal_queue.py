@@ -397,6 +397,7 @@ def test_jobs_use_what_the_processes_of_others_leave(desk):
     assert gpu_of(jobs[0]) == uuids[1] and {gpu_of(job) for job in jobs[1:3]} == set(uuids)
     assert desk.divvy("show", jobs[3], user="anna")["state"] == "pending" and other in desk.pids_on(0)
     desk.shell(f"kill {other}", "ben")
+    desk.shell("divvy reload", "anna")  # or the memory is kept for the next run
     assert gpu_of(jobs[3]) == uuids[0]
 
 

@@ -58,7 +58,7 @@ def test_lab_runs_notebooks_a_sweep_and_cpu_jobs_beside_a_desktop(box):
         # Whatever mode verify left gpu1 in, this job turns MIG off for the unmanaged process.
         server.shell("divvy run --gpus 1 --card a100-40gb --time 1h -- divvy-probe", "user3")
         unmanaged = server.start_program("python", 1, "20G", "user3")
-        until(lambda: "python" in server.shell("divvy gpus").stdout, "divvyd lists the unmanaged process")
+        until(lambda: (server.divvy("gpus")["cards"][1]["hold"] or {}).get("pid") == unmanaged, "it holds the GPU")
         whole = server.submit("user1", "--gpus", "1", "--card", "a100-40gb", *HOUR, memory="35G")
         assert "python" in server.reason(whole)
 
@@ -72,6 +72,7 @@ def test_lab_runs_notebooks_a_sweep_and_cpu_jobs_beside_a_desktop(box):
 
         assert server.pids_on(1) == [unmanaged]
         server.shell(f"kill {unmanaged}", "user3")
+        server.shell("divvy reload")  # or the GPU is kept for the next run
         assert server.gpus_of(whole) == [1]
         assert [server.divvy("show", job)["state"] for job in notebooks] == ["running"] * 3
         assert desktop < set(server.pids_on(3))

@@ -353,7 +353,7 @@ def test_the_allow_header_of_a_path_in_two_route_tables_is_the_released_one(api)
 @pytest.mark.slow
 def test_every_kind_of_holder_is_documented(api, box):
     lease = expect(api, "POST", "/v1/leases", {"part": "gpu0", "reason": "by hand"})["id"]
-    probe = subprocess.Popen(["divvy-probe", "--mem", "1G", "--seconds", "600"], stdout=subprocess.DEVNULL,
+    probe = subprocess.Popen(["divvy-probe", "--mem", "20G", "--seconds", "600"], stdout=subprocess.DEVNULL,
                              env={**box.divvy.env, "CUDA_VISIBLE_DEVICES": "1"})
 
     def holds():

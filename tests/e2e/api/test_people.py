@@ -94,6 +94,19 @@ def test_a_directory_away_at_the_first_start(box, directory):
 
 
 @pytest.mark.slow
+def test_unmanaged_work_from_a_session_older_than_the_group_is_charged_to_its_account(box, directory):
+    directory.members(anna=[GUESTS])
+    divvy = box.divvy.start()
+    program = box.machine.program("train", "--mem", "20G", user=ANNA)
+    harness.until(lambda: divvy.json("usage")["lines"], "the use is measured")
+    program.kill()
+    used = harness.until(lambda: [one for one in divvy.json("shares")["shares"] if one["user"] and one["used_card_us"]],
+                         "it is charged")
+    assert [(one["user"], one["account"]) for one in used] == [("anna", "guests")]
+    assert "newgrp" in charged(box, ANNA)
+
+
+@pytest.mark.slow
 def test_people_leave_and_move(box, directory):
     """The kernel tells who is in which group; a name that is gone is gone with the next answer."""
     box.divvy.start()

@@ -60,7 +60,7 @@ def test_a_card_says_who_has_it_until_when_and_as_which_process(divvy):
 @pytest.mark.slow
 def test_a_stranger_is_told_by_process_user_and_age(divvy, machine):
     began = time.time()
-    with subprocess.Popen([PROBE, "--seconds", "60"], env=machine.env) as stranger:
+    with subprocess.Popen([PROBE, "--mem", "20G", "--seconds", "60"], env=machine.env) as stranger:
         try:
             harness.until(lambda: any(card["hold"] for card in divvy.json("gpus")["cards"]),
                           "it is seen")

@@ -1,8 +1,10 @@
 """The server keeps working while a maintenance waits for jobs, and beside the maintenance of one GPU."""
 import pytest
 
+from clocks import Clock
 from harness import on_terminal, until
 from layouts import apply, opener, places
+from queries import look
 from services import Services
 
 
@@ -78,6 +80,38 @@ def test_a_service_and_short_jobs_work_until_the_long_job_has_ended(box):
     divvy.run("maintenance", "end")
     chat.wait_ready(2)
     assert [divvy.wait(job)["state"] for job in (too_long, unlimited, late)] == ["completed"] * 3
+
+
+@pytest.mark.slow
+def test_a_service_answers_until_the_work_outside_the_queue_has_ended(box):
+    clock = Clock(box)
+    divvy = start(box, "rtx4090:3")
+    divvy.run("pool", "gpu2", "off")
+    chat = Services(divvy).apply(gpus=1)
+    chat.wait_ready(1)
+    training = box.machine.program("train", "--mem", "15G", gpu=2)
+    look(divvy)
+    job = Held(box, "job", "--gpus", "1", "--time", "1h").runs()
+    said = divvy.run("maintenance", "begin", "--no-wait").stdout
+    assert "at the latest" not in said and f"pid {training.pid} " in said
+    job.completes()
+    assert divvy.wait(quick(divvy, "--gpus", "1", "--time", "10m"))["state"] == "completed"
+    training.kill()
+    training.wait()
+    look(divvy)
+    assert f"gpu2: pid {training.pid} train (just ended), not a Divvy job" in status(divvy)["holders"]
+    assert chat.replicas("ready") and chat.get().status == 200
+    clock.move(20)
+    until(lambda: status(divvy)["phase"] == "away", "the driver is released")
+
+
+@pytest.mark.slow
+def test_maintenance_does_not_wait_for_a_service_that_it_stops_itself(box):
+    divvy = start(box, "rtx4090", "maintenance: {services: [ollama], command: /usr/bin/true}\n")
+    box.machine.program("ollama", "--mem", "15G")
+    look(divvy)
+    divvy.run("maintenance", "begin", "--no-wait")
+    until(lambda: status(divvy)["services_stopped"] == 1, "the service is stopped")
 
 
 def test_jobs_that_must_wait_for_the_maintenance_keep_no_gpu_from_a_short_one(box):

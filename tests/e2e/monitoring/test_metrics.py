@@ -88,9 +88,10 @@ def test_on_ampere_it_is_said_what_is_missing(divvy):
 
 @pytest.mark.slow
 def test_a_program_that_nobody_submitted_is_told(divvy, machine):
-    probe = subprocess.Popen([harness.PROGRAMS / "divvy-probe", "--seconds", "60"],
+    probe = subprocess.Popen([harness.PROGRAMS / "divvy-probe", "--mem", "20G", "--seconds", "60"],
                              env=machine.env, stdout=subprocess.DEVNULL)
     try:
+        harness.until(lambda: divvy.json("gpus")["cards"][0]["hold"], "it has its memory")
         page = harness.until(lambda: (lambda p: "divvy_stranger_seconds" in p and p)(scrape(divvy)),
                              "it is seen")
         me = pwd.getpwuid(os.getuid()).pw_name

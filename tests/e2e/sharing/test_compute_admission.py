@@ -6,6 +6,7 @@ import pytest
 
 from harness import PROGRAMS, until
 from prometheus_text import scrape, value
+from queries import end_without_quiet_time
 from reference_server import Server
 
 PROBE = str(PROGRAMS / "divvy-probe"), "--quiet", "--mem", "100M", "--seconds", "600"
@@ -108,13 +109,12 @@ def test_no_guarantee_is_given_beside_work_without_the_shim(box):
     waiting = submit(divvy, "--gpu-compute", "0.3")
     assert f"cannot guarantee compute while #{unscheduled} runs there without" in reason(divvy, waiting)
 
-    unmanaged = box.machine.program("python", "--mem", "2G")
+    unmanaged = box.machine.program("python", "--mem", "3G")
     until(lambda: len(divvy.json("gpus")["cards"][0]["shared"]["shares"]) == 2, "divvyd sees the process")
     divvy.run("cancel", unscheduled)
     divvy.wait(unscheduled)
     until(lambda: f"while unmanaged process {unmanaged.pid} runs there" in reason(divvy, waiting), "it is the reason")
-    unmanaged.kill()
-    unmanaged.wait()
+    end_without_quiet_time(divvy, unmanaged)
     assert place(divvy, waiting)["guarantee_ppm"] == 300000
 
 

@@ -92,7 +92,7 @@ def test_tasks_do_not_wait_for_a_process_that_appears_on_their_gpu(box):
     box.machine.program("python3", "--mem", "1G")
     look(divvy)
     divvy.run("release", 1)
-    assert measure_ends(box, 1, 3) == ["gpu0/shared.22gb"] * 2
+    assert measure_ends(box, 1, 3) == ["gpu0"] * 2
     assert address(divvy, 2) == "gpu0/shared.7gb"
 
 

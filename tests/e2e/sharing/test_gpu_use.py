@@ -293,7 +293,7 @@ def test_jobs_run_beside_a_window_and_an_mps_server_but_not_its_clients(server):
     assert not any(p["stranger"] for p in server.await_use(2))
     assert "It serves one user at a time" in divvy.run("status", "--json").stdout
     assert divvy.wait(divvy.submit("--gpus", "1", "--", PROBE))["state"] == "completed"
-    client = server.unmanaged("train", "100M", kind="mps")
+    client = server.unmanaged("train", "4G", kind="mps")
     assert [p["pid"] for p in server.await_use(3) if p["stranger"]] == [client.pid]
     assert divvy.show(server.submit("--gpus 1"))["state"] == "pending"
 

@@ -80,11 +80,11 @@ def test_a_batch_share_counts_as_a_third_also_after_a_crash(box):
 def test_halves_spread_avoid_other_processes_and_fit_beside_them(box):
     divvy = start(box, "rtx4090:2")
     box.machine.program("python", "--mem", "400M")
-    until(lambda: look(divvy)[0]["shared"]["shares"], "the process is seen")
+    until(lambda: look(divvy)[0]["processes"], "the process is seen")
     gate = divvy.submit("--hold", "--", "true")
     jobs = [submit(divvy, f"--gpus 0.5 --dependency afterany:{gate}") for _ in range(4)]
     divvy.run("cancel", gate)
-    assert [address(divvy, job)[:4] for job in jobs] == ["gpu1", "gpu0", "gpu1", "gpu0"]
+    assert [address(divvy, job)[:4] for job in jobs] == ["gpu1", "gpu0", "gpu0", "gpu1"]
 
 
 def test_fractions_on_a_server_with_two_models(box):

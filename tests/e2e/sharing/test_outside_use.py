@@ -1,8 +1,11 @@
 """Which jobs start beside processes and memory that are not Divvy's."""
 import pytest
 
+from clocks import Clock
 from harness import until
-from queries import look
+from layouts import apply
+from queries import end_without_quiet_time, look
+from services import Services
 
 pytestmark = pytest.mark.slow
 BUSY = ("--load", "90", "--kernel-us", "50000")
@@ -31,10 +34,11 @@ def personal(box):
     return box.divvy
 
 
-def test_an_idle_notebook_leaves_its_gpu_to_a_personal_queue(box):
+@pytest.mark.parametrize("queue", [personal, system])
+def test_an_idle_notebook_leaves_its_gpu_to_jobs(box, queue):
     box.machine.up("rtx4090:2")
     notebook = box.machine.program("python3", "--mem", "1500M", "--load", "0")
-    divvy = personal(box)
+    divvy = queue(box)
     assert f"pid {notebook.pid} " in divvy.run("gpus").stdout
     for options, expected in ("--gpus 2", ["gpu0", "gpu1"]), ("--gpus 1", ["gpu1"]):
         job = submit(divvy, options)
@@ -49,14 +53,56 @@ def test_an_idle_notebook_leaves_its_gpu_to_a_personal_queue(box):
     addresses(divvy, second)
 
 
-def test_a_system_queue_waits_for_a_notebook_but_not_for_a_browser(box):
-    box.machine.up("rtx4090:2")
-    box.machine.program("python3", "--mem", "300M", "--load", "0")
-    box.machine.program("firefox", "--mem", "1500M", kind="graphics", gpu=1)
-    divvy = system(box)
-    assert addresses(divvy, submit(divvy, "--gpus 1")) == ["gpu1"]
-    job = submit(divvy, "--gpus 1")
-    assert waits(divvy, job) and "--gpu-mem 22G" in divvy.json("why", job)["sooner"][0]
+def test_a_service_restarts_beside_a_notebook_and_a_browser(box):
+    box.machine.up("rtx4090")
+    divvy = system(box, "auto")
+    chat = Services(divvy).apply(gpus=1)
+    chat.wait_ready(1)
+    box.machine.program("python3", "--mem", "300M")
+    box.machine.program("firefox", "--mem", "1500M", kind="graphics")
+    look(divvy)
+    divvy.run("service", "restart", "chat", "--gap", "--wait", "30s")
+    chat.wait_ready(1)
+
+
+def test_a_gpu_with_a_notebook_serves_what_fits_without_mig(box):
+    box.machine.up("a100-80gb")
+    notebook = box.machine.program("python3", "--mem", "6G")
+    divvy = system(box, "auto")
+    assert f"pid {notebook.pid} " in apply(box, "cards:\n- {card: gpu0, slices: [3g.40gb]}\n", status=13).stderr
+    large, sliced = (divvy.submit(*options, "-o", "/dev/null", "--", "divvy-probe", "--mem", size)
+                     for options, size in [(("--gpu-mem", "76G"), "75G"), (("--slice", "1g.10gb"), "1G")])
+    assert "MIG" not in divvy.run("run", "--gpu-mem", "8G", "--", "divvy-probe", "--mem", "7G").stdout
+    assert waits(divvy, large) and "more memory in use" in divvy.show(large)["reason"]
+    assert waits(divvy, sliced) and f"pid {notebook.pid} " in divvy.show(sliced)["reason"]
+    divvy.run("cancel", sliced)
+    notebook.terminate()
+    assert divvy.wait(large)["state"] == "completed"
+
+
+@pytest.mark.parametrize("mode, options", [("whole", "--gpus 1"), ("shared", "--gpu-mem 15G")])
+def test_no_job_starts_between_the_runs_of_a_shell_loop(box, mode, options):
+    box.machine.up("rtx4090")
+    clock = Clock(box)
+    divvy = system(box, mode)
+    job = None
+    for _ in range(3):
+        run = box.machine.program("train", "--mem", "15G")
+        look(divvy)
+        job = job or submit(divvy, options)
+        run.kill()
+        run.wait()
+        look(divvy)
+        clock.move(8)
+        assert waits(divvy, job)
+    assert "train (just ended)" in divvy.run("why", job).stdout
+    assert "train (just ended)" in divvy.run("gpus").stdout
+    if mode == "shared":
+        addresses(divvy, submit(divvy, "--gpu-mem 6G"))
+    clock.move(12)
+    look(divvy)
+    assert "just ended" not in divvy.run("gpus").stdout
+    addresses(divvy, job)
 
 
 @pytest.mark.parametrize("other", [("--mem", "19G", "--load", "0"), ("--mem", "300M", *BUSY)])
@@ -67,7 +113,7 @@ def test_an_unmeasured_job_waits_for_a_large_or_busy_process(box, other):
     until(lambda: look(divvy)[0]["shared"]["shares"], "the process holds the GPU")
     job = submit(divvy, "--gpu-mem auto")
     assert waits(divvy, job)
-    program.terminate()
+    end_without_quiet_time(divvy, program)
     assert addresses(divvy, job) == ["gpu0"]
 
 
@@ -113,5 +159,5 @@ def test_a_share_that_is_sized_for_an_idle_gpu_does_not_measure_on_a_busy_one(bo
     until(lambda: all(gpu["shared"]["shares"] for gpu in look(divvy)), "the processes hold the GPUs")
     first, second = (submit(divvy, "--gpu-mem auto") for _ in range(2))
     assert addresses(divvy, first)[0].startswith("gpu0/") and waits(divvy, second)
-    busy.terminate()
+    end_without_quiet_time(divvy, busy)
     assert addresses(divvy, second)[0].startswith("gpu1")

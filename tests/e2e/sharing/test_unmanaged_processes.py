@@ -14,6 +14,7 @@ import pytest
 import harness
 from harness import until
 from host import require
+from queries import end_without_quiet_time
 
 SOMEBODY = 23456  # a user of whom this machine knows nothing
 AWAY = 3  # seconds: longer than between two looks
@@ -110,8 +111,7 @@ def test_a_stranger_on_a_slice_has_that_slice_alone(divvy: harness.Divvy, strang
     assert done["state"] == "completed" and done["addresses"] == ["gpu0/3g.40gb@4"]
     both = divvy.submit("--slice", "3g.40gb:2", "-o", "/dev/null", "--", "true")
     assert divvy.show(both)["state"] == "pending" and "train" in divvy.show(both)["reason"]
-    train.kill()
-    train.wait()
+    end_without_quiet_time(divvy, train)
     assert divvy.wait(both)["state"] == "completed", "what he had is free"
 
 

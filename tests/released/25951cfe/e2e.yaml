@@ -11,6 +11,12 @@
     - [test_hosts, '"cancel", "1"), "--host works with gpus and queue; for more, log in: ssh gpu01"', '"reload"), "log in"']
     - [test_hosts, '"a!b", "a\nb"):', '"a!b", "a\nb")[:0]:']
 
+- class: corrected
+  cause: A small idle process outside the queue no longer holds its GPU.
+  replace:
+    - [test_why, '[PROBE, "--seconds", "60"], env=machine.env) as stranger', '[PROBE, "--mem", "20G", "--seconds", "60"], env=machine.env) as stranger']
+    - [test_metrics, 'Popen([harness.PROGRAMS / "divvy-probe", "--seconds"', 'Popen([harness.PROGRAMS / "divvy-probe", "--mem", "20G", "--seconds"']
+
 - class: wording
   cause: A message, a help text, a log line or a heading on a terminal says the same in other words.
   sites:

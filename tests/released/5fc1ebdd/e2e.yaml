@@ -11,6 +11,15 @@
     - [test_remote_hosts, '"cancel", "1"), "--host works with gpus and queue; for more, log in: ssh gpu01"', '"reload"), "log in"']
     - [test_remote_hosts, '"a!b", "a\nb"):', '"a!b", "a\nb")[:0]:']
 
+- class: corrected
+  cause: A small idle process outside the queue no longer holds its GPU.
+  replace:
+    - [test_why, '[PROBE, "--seconds", "60"], env=machine.env) as stranger', '[PROBE, "--mem", "20G", "--seconds", "60"], env=machine.env) as stranger']
+    - [test_metrics, 'Popen([harness.PROGRAMS / "divvy-probe", "--seconds"', 'Popen([harness.PROGRAMS / "divvy-probe", "--mem", "20G", "--seconds"']
+    - [test_openapi, 'Popen(["divvy-probe", "--mem", "1G"', 'Popen(["divvy-probe", "--mem", "20G"']
+    - [test_gpu_use, '"train", "100M", kind="mps"', '"train", "4G", kind="mps"']
+    - [test_compute_admission, 'program("python", "--mem", "2G")', 'program("python", "--mem", "3G")']
+
 - class: added
   cause: >-
     advise writes the new keys gpus and gpu in place of cards and card, so 0.2.0 rejects its file. 0.3.0 has released

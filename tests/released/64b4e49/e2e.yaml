@@ -33,6 +33,11 @@
     test_windows: "89 94 95"
     test_words: "130 157.2"
 
+- class: corrected
+  cause: A small idle process outside the queue no longer holds its GPU.
+  replace:
+    - [test_why, '[PROBE, "--seconds", "60"], env=machine.env) as stranger', '[PROBE, "--mem", "20G", "--seconds", "60"], env=machine.env) as stranger']
+
 - class: wording
   cause: >-
     Messages that a test waits for or takes apart.

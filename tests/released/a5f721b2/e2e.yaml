@@ -12,6 +12,18 @@
     - [test_remote_hosts, '"a!b", "a\nb"):', '"a!b", "a\nb")[:0]:']
 
 - class: corrected
+  cause: A small idle process outside the queue no longer holds its GPU.
+  replace:
+    - [test_gpus_without_mig, '== ["gpu1", "gpu0", "gpu1", "gpu0"]', '== ["gpu1", "gpu0", "gpu0", "gpu1"]']
+    - [test_gpu_mem_auto, '== ["gpu0/shared.22gb"]', '== ["gpu0"]']
+    - [test_why, '[PROBE, "--seconds", "60"], env=machine.env) as stranger', '[PROBE, "--mem", "20G", "--seconds", "60"], env=machine.env) as stranger']
+    - [test_metrics, 'Popen([harness.PROGRAMS / "divvy-probe", "--seconds"', 'Popen([harness.PROGRAMS / "divvy-probe", "--mem", "20G", "--seconds"']
+    - [test_openapi, 'Popen(["divvy-probe", "--mem", "1G"', 'Popen(["divvy-probe", "--mem", "20G"']
+    - [test_gpu_use, '"train", "100M", kind="mps"', '"train", "4G", kind="mps"']
+    - [test_compute_admission, 'program("python", "--mem", "2G")', 'program("python", "--mem", "3G")']
+    - [test_gpus_without_mig, 'look(divvy)[0]["shared"]["shares"], "the process', 'look(divvy)[0]["processes"], "the process']
+
+- class: corrected
   cause: A weight for GRES/unit also billed exclusive jobs for the padding, so new patches record and bill unit:mem.
   replace:
     - [test_slurm_diff, 'TRES=gres/gpu,gres/unit"', 'TRES=gres/gpu,gres/unit,gres/mig,gres/unit:mem"']

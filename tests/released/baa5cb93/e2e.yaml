@@ -12,6 +12,15 @@
     - [test_srun, '"#SBATCH --chdir=/tmp', 'f"#SBATCH --chdir=/tmp -o {box.folder}/%x-%j.out -e {box.folder}/%x-%j.err']
 
 - class: corrected
+  cause: A small idle process outside the queue no longer holds its GPU.
+  replace:
+    - [test_why, '[PROBE, "--seconds", "60"], env=machine.env) as stranger', '[PROBE, "--mem", "20G", "--seconds", "60"], env=machine.env) as stranger']
+    - [test_metrics, 'Popen([harness.PROGRAMS / "divvy-probe", "--seconds"', 'Popen([harness.PROGRAMS / "divvy-probe", "--mem", "20G", "--seconds"']
+    - [test_openapi, 'Popen(["divvy-probe", "--mem", "1G"', 'Popen(["divvy-probe", "--mem", "20G"']
+    - [test_gpu_use, '"train", "100M", kind="mps"', '"train", "4G", kind="mps"']
+    - [test_compute_admission, 'program("python", "--mem", "2G")', 'program("python", "--mem", "3G")']
+
+- class: corrected
   cause: A weight for GRES/unit also billed exclusive jobs for the padding, so new patches record and bill unit:mem.
   replace:
     - [test_slurm_diff, 'TRES=gres/gpu,gres/unit"', 'TRES=gres/gpu,gres/unit,gres/mig,gres/unit:mem"']

@@ -84,7 +84,7 @@ static char *larger_request(const struct facts *f, const struct job_view *job, b
     const struct inventory_gpu *gpu = inventory_gpu_by_uuid(&f->inv, held->gpu_uuid);
     if (!gpu || job->place.count > 1)
         return NULL;
-    if (held->kind == ALLOCATION_SHARE) /* --gpus 1 waits even for a small unmanaged process */
+    if (held->kind == ALLOCATION_SHARE)
         return text_dup(crowded || job->request.auto_mem ? "--gpus 1" : "--gpu-mem auto");
     double had_gib = (double)gpu->gpu.mem_total_bytes / GIB * held->mem_ppm / PPM;
     unsigned gib = command_larger_request_gib(f, had_gib);

@@ -13,6 +13,7 @@
 #include "cmd/divvy/verify/verify_run.h"
 #include "cmd/divvy/verify/verify_summary.h"
 #include "cmd/divvy/verify/verify_torch.h"
+#include "core/gpu/unmanaged_process.h"
 #include "core/health/cuda_start.h"
 
 #define BUNDLE_STEM "divvy-verify"
@@ -66,6 +67,7 @@ static const char *obstacle(const struct run *r, const struct inventory_gpu *c)
     if (inventory_gpu_closed_next(c, CLOSED_POOL) != GPU_OPEN)
         return c->quarantined ? c->quarantine : "it accepts no jobs; divvy gpus shows why";
     bool used = !inventory_gpu_free(c) || (c->pool == POOL_OFF && c->gpu.process_count);
+    used |= unmanaged_process_on(&c->gpu, NULL) != NULL;
     return used ? "it is in use" : NULL;
 }
 

@@ -9,6 +9,7 @@
 #include "client/command/interrupt.h"
 #include "cmd/divvy/verify/verify_job.h"
 #include "cmd/divvy/verify/verify_report.h"
+#include "core/gpu/unmanaged_process.h"
 #include "host/driver/recording/exercise_gpu.h"
 
 #define LOCK_TRIES 100
@@ -36,7 +37,7 @@ const char *verify_record_obstacle(const struct facts *f, const struct gpu *c)
         return survey_obstacle(c);
     if (managed && managed->pool == POOL_VGPU)
         return "it is in pool vgpu, so it is only read";
-    if (managed && !inventory_gpu_free(managed))
+    if (managed && (!inventory_gpu_free(managed) || unmanaged_process_on(&managed->gpu, NULL)))
         return "it is in use";
     if (managed && managed->pool != POOL_OFF && managed->pool != POOL_QUEUE)
         return "another scheduler manages it";

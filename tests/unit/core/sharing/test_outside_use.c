@@ -17,7 +17,7 @@ struct state {
     const char *name;
     uint64_t total, used, graphics, compute;
     uint32_t load;
-    enum outside_verdict personal, system;
+    enum outside_verdict verdict;
 };
 
 #define FREE OUTSIDE_LEAVES_GPU
@@ -26,19 +26,19 @@ struct state {
 
 /* Recorded on real GPUs. With MIG, the load is not reported. */
 static const struct state recorded[] = {
-    { "A100 with empty slices", 81920, 50, 0, 0, 0, FREE, FREE },
-    { "H100, idle", 81559, 0, 0, 0, 0, FREE, FREE },
-    { "H100, burning", 81559, 19818, 0, 19798, 100, BUSY, BUSY },
-    { "H100 with empty slices", 81559, 59, 0, 0, 0, FREE, FREE },
-    { "H100 with a busy slice", 81559, 11125, 0, 11052, 0, PART, PART },
-    { "H200 with empty slices", 143771, 55, 0, 0, 0, FREE, FREE },
-    { "H200 with a busy slice", 143771, 16959, 0, 16890, 0, PART, PART },
-    { "L40S, idle at full load", 46068, 0, 0, 0, 100, FREE, FREE },
-    { "L40S, transcoding", 46068, 1235, 0, 1219, 9, FREE, PART },
-    { "RTX 3080 desktop", 10240, 1128, 1347, 0, 0, FREE, FREE },
-    { "RTX 4080 desktop", 16376, 596, 352, 0, 0, FREE, FREE },
-    { "RTX 4080 desktop, transcoding", 16376, 1474, 352, 863, 7, FREE, PART },
-    { "T4 with an idle Python", 15360, 1032, 22, 1005, 0, FREE, PART },
+    { "A100 with empty slices", 81920, 50, 0, 0, 0, FREE },
+    { "H100, idle", 81559, 0, 0, 0, 0, FREE },
+    { "H100, burning", 81559, 19818, 0, 19798, 100, BUSY },
+    { "H100 with empty slices", 81559, 59, 0, 0, 0, FREE },
+    { "H100 with a busy slice", 81559, 11125, 0, 11052, 0, PART },
+    { "H200 with empty slices", 143771, 55, 0, 0, 0, FREE },
+    { "H200 with a busy slice", 143771, 16959, 0, 16890, 0, PART },
+    { "L40S, idle at full load", 46068, 0, 0, 0, 100, FREE },
+    { "L40S, transcoding", 46068, 1235, 0, 1219, 9, FREE },
+    { "RTX 3080 desktop", 10240, 1128, 1347, 0, 0, FREE },
+    { "RTX 4080 desktop", 16376, 596, 352, 0, 0, FREE },
+    { "RTX 4080 desktop, transcoding", 16376, 1474, 352, 863, 7, FREE },
+    { "T4 with an idle Python", 15360, 1032, 22, 1005, 0, FREE },
 };
 
 static struct gpu gpu;
@@ -70,7 +70,7 @@ static enum outside_verdict after(int seconds, uint64_t used_mib, uint32_t load)
     gpu.mem_used_bytes = used_mib * MIB;
     gpu.load_percent = load;
     outside_use_update(&use, &gpu, &sample);
-    return outside_verdict(&use, true);
+    return outside_verdict(&use);
 }
 
 static void the_recorded_gpus_get_their_verdicts(void **state)
@@ -82,7 +82,7 @@ static void the_recorded_gpus_get_their_verdicts(void **state)
             list(ROLE_TOLERATED, s->graphics * MIB);
         if (s->compute)
             list(ROLE_COMPUTE, s->compute * MIB);
-        if (after(1, s->used, s->load) != s->personal || outside_verdict(&use, false) != s->system)
+        if (after(1, s->used, s->load) != s->verdict)
             fail_msg("%s", s->name);
         assert_int_equal(use.bytes, MAX_OF(s->used, s->graphics + s->compute) * MIB);
     }

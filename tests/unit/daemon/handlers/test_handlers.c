@@ -46,6 +46,14 @@ struct api_caller users_current_identity(struct daemon *of, const struct api_cal
     return users_presumed_identity(of, stored->uid);
 }
 
+int users_listed_groups(struct daemon *of, uid_t uid, gid_t **ret, size_t *ret_count)
+{
+    (void)of, (void)uid;
+    *ret = NULL;
+    *ret_count = 0;
+    return -ENOENT;
+}
+
 const char *users_lookup_error(const struct daemon *of)
 {
     (void)of;

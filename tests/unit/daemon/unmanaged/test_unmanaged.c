@@ -81,6 +81,9 @@ static void the_cgroup_identifies_the_origin(void **state)
     assert_false(cgroup_is_service("0::/system.slice/cron.service\n"));
     assert_false(cgroup_is_service("0::/user.slice/user-1001.slice/session-3.scope\n"));
     assert_false(cgroup_is_service("0::/user.slice/user-1001.slice/user@1001.service/app\n"));
+    assert_true(cgroup_is_of_unit("0::/system.slice/ollama.service\n", "ollama"));
+    assert_true(cgroup_is_of_unit("0::/system.slice/docker-12ab.scope\n", "docker.service"));
+    assert_false(cgroup_is_of_unit("0::/system.slice/ollama-web.service\n", "ollama"));
     assert_true(cgroup_is_container("0::/system.slice/docker-12ab.scope\n"));
     assert_false(cgroup_is_container("0::/user.slice/user-1001.slice/libpod-12.scope\n"));
     assert_true(cgroup_is_of_pool("0::/system.slice/slurmstepd.scope/job_7\n", POOL_SLURM));
