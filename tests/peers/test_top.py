@@ -1,5 +1,7 @@
 """divvy top in a real tmux. tests/unit/cmd/top has the details of the layout and the keys."""
+import contextlib
 import os
+import pathlib
 import re
 import signal
 
@@ -200,6 +202,25 @@ def test_without_divvyd_it_shows_processes_and_survives_a_hanging_driver(box, ma
     machine.sim("fault", "gpu0", "none")
     box.divvy.start()
     window.wait_for("0 waiting", "trainer .* unmanaged", without="UNRESPONSIVE")
+
+
+def test_each_process_has_its_command_memory_load_and_age(divvy, top):
+    process = divvy.machine.program("trainer", "--mem", "3G", gpu=1)
+    window = top()
+    window.wait_for("trainer")
+    window.press("2")
+    window.wait_for(rf"gpu1 +{process.pid} .* trainer --seconds.* 3\.\d GiB +0% +<?\dm")
+
+
+def test_without_divvyd_it_closes_the_driver_between_readings(machine, top):
+    def has_driver(maps):
+        with contextlib.suppress(OSError):
+            return str(machine.folder) in maps.read_text() and b"--driver-child" in maps.with_name("cmdline").read_bytes()
+    window = top()
+    window.wait_for("no process")
+    until(lambda: not any(map(has_driver, pathlib.Path("/proc").glob("[0-9]*/maps"))), "the driver is closed")
+    machine.program("trainer")
+    window.wait_for("trainer")
 
 
 def test_a_lost_gpu_keeps_its_row(busy, top):

@@ -102,6 +102,8 @@ def test_lab(box, page):
             assert "service" in page.wait_text(".cell", "chat")
             assert "%" not in page.wait_text(".cell", "finetune")  # an A100 slice reports no utilization
             assert "10 GiB" in page.wait_text(".cell", "notebook")
+            assert "finetune" in page.wait_text(".cell", "31.1 GiB used")
+            page.wait_text(".cell.unmanaged", "GiB used")
             page.audit("lab-overview")
             server.start_program("notebook", 1, "1G", "dave")  # the cell names only one process
             page.wait_text(".remark", "Unmanaged: dave ")

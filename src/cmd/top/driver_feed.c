@@ -116,12 +116,24 @@ static int check_for_hang(struct driver_feed *f, int64_t now_boot_us, struct err
     return 0;
 }
 
+/* An open GPU cannot change its MIG mode. */
+static void close_mig_gpus(struct driver_feed *f, const struct server_state *s)
+{
+    for (size_t i = 0; f->child && i < s->inventory.gpu_count; i++)
+        if (s->inventory.gpus[i].gpu.mig_capable) {
+            driver_feed_stop(f);
+            f->request_at_boot_us = s->now.boot_us + EVERY_US;
+        }
+}
+
 bool driver_feed_step(struct driver_feed *f, struct server_state *s)
 {
     struct err e = ERR_INIT;
     reap(f);
     int r = receive(f, s, &e);
     bool arrived = r > 0;
+    if (arrived)
+        close_mig_gpus(f, s);
     if (r >= 0)
         r = check_for_hang(f, s->now.boot_us, &e);
     if (r >= 0)

@@ -3,7 +3,8 @@
  *
  * A driver call can hang, so a child process makes them (host/driver/ipc/child.h). If a GPU does
  * not respond, the child is replaced by one that skips it. The GPU is tried again later, but only
- * once the stuck child has died, so that such children cannot accumulate.
+ * once the stuck child has died, so that such children cannot accumulate. On a host with MIG, each
+ * child takes only one snapshot.
  */
 #ifndef DIVVY_CMD_TOP_DRIVER_FEED_H
 #define DIVVY_CMD_TOP_DRIVER_FEED_H

@@ -20,6 +20,7 @@
 #include "cmd/top/foreground.h"
 #include "cmd/top/model/cluster_state.h"
 #include "cmd/top/model/keys.h"
+#include "cmd/top/process_lookup.h"
 #include "cmd/top/terminal.h"
 #include "cmd/top/user_lookup.h"
 #include "cmd/top/view/frame.h"
@@ -101,10 +102,11 @@ static void update_data(struct top *t)
     enum urgency urgency = daemon_feed_step(&t->daemon, m);
     if (m->server.source != SOURCE_NONE)
         schedule_frame(t, urgency);
-    if (!m->server.down_since_wall_us)
+    if (!m->server.down_since_wall_us || m->frozen)
         driver_feed_stop(&t->driver);
     else if (needs_driver(t) && read_driver(t))
         schedule_frame(t, source == SOURCE_DRIVER ? URGENCY_ROUTINE : URGENCY_NOW);
+    process_lookup_step(&m->server);
     if (t->daemon.data.fd < 0 && user_lookup_step(&t->users, &m->server))
         schedule_frame(t, URGENCY_NOW);
 }

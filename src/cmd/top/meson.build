@@ -34,6 +34,7 @@ if curses_dep.found()
     'daemon_feed.c',
     'driver_feed.c',
     'foreground.c',
+    'process_lookup.c',
     'terminal.c',
     'user_lookup.c',
     dependencies: [jansson_dep, curses_dep],

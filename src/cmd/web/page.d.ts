@@ -268,6 +268,8 @@ interface Cell {
   until?: string;
   hold?: Hold;
   load?: Maybe<number>;
+  /** GPU memory in use, in bytes. */
+  used?: Maybe<number>;
   title?: string;
   detail?: string;
 }
@@ -303,6 +305,7 @@ interface Load {
 interface Daily {
   held_gpu_hours: Points;
   idle_gpu_hours: Points;
+  unmanaged_gpu_hours?: Points;
 }
 
 interface UsageLine {

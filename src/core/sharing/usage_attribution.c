@@ -7,7 +7,7 @@
 
 /* The processes on one allocation. */
 struct census {
-    size_t all, own;
+    size_t all, own, intruders;
     size_t unresolved, mps_servers; /* either may be doing the job's work */
     bool mem_missing, load_missing; /* for one of the job's own */
     uint64_t mem_bytes, load_percent;
@@ -39,6 +39,7 @@ static struct census take_census(const struct gpu *c, const uint64_t *owners,
         if (!owners[i] && !process_is_resolved(p) && p->ownership == OWNERSHIP_UNKNOWN &&
             p->mem_bytes != UINT64_MAX)
             n.presumed_bytes += p->mem_bytes;
+        n.intruders += owners[i] != job_id && p->ownership == OWNERSHIP_UNMANAGED;
         if (owners[i] != job_id)
             continue;
         n.own++;
@@ -74,6 +75,19 @@ static void attribute_share_load(const struct gpu *c, const struct census *n, st
     }
 }
 
+/* The driver has no load for the processes on a slice. */
+static void attribute_own_load(const struct gpu *c, const struct census *n, struct attribution *a)
+{
+    struct attribution own = *a;
+    if (n->intruders && a->load_percent) {
+        own.load_known = false;
+        if (!c->mig_now)
+            attribute_share_load(c, n, &own);
+    }
+    a->own_load_known = own.load_known;
+    a->own_load_percent = own.load_percent;
+}
+
 struct attribution attribution_of(const struct gpu *c, const uint64_t *owners,
                                   const struct allocation *part, uint64_t job_id)
 {
@@ -97,5 +111,6 @@ struct attribution attribution_of(const struct gpu *c, const uint64_t *owners,
         a.load_known = s->load_known;
         a.load_percent = s->load_percent;
     }
+    attribute_own_load(c, &n, &a);
     return a;
 }

@@ -28,6 +28,12 @@ struct attribution {
     uint64_t presumed_bytes;
     bool load_known;
     uint32_t load_percent; /* of the whole GPU or the slice; for a share, of its processes */
+    /*
+     * For display: the same without unmanaged processes. No job is stopped by this figure, because
+     * such a process may work for the job, as in a container that Docker started for it.
+     */
+    bool own_load_known;
+    uint32_t own_load_percent;
 };
 
 /* `owners` has the job ID of each process of `c` (0: none), or is NULL if that is not known. */

@@ -111,7 +111,8 @@ struct allocation_sample samples_of_allocation(const struct job *j, size_t item)
     struct attribution a = attribution_of(&m->last, m->owners, &p->part, j->id);
     s.mem_known = a.mem_known;
     s.mem_bytes = a.mem_bytes;
-    s.load_known = samples_utilization(j, p, &s.load_percent);
+    s.load_known = samples_utilization(j, p, &s.load_percent) && a.own_load_known;
+    s.load_percent = a.own_load_percent;
     return s;
 }
 
@@ -121,10 +122,10 @@ static void take_load(struct job *j)
     struct attempt *a = j->attempt;
     uint64_t sum = 0;
     for (size_t i = 0; i < a->place.count; i++) {
-        uint32_t percent = 0;
-        if (!samples_utilization(j, &a->place.items[i], &percent))
+        struct allocation_sample s = samples_of_allocation(j, i);
+        if (!s.load_known)
             return;
-        sum += percent;
+        sum += s.load_percent;
     }
     a->samples.load_sum += sum;
     a->samples.load_count += a->place.count;

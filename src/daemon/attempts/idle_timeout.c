@@ -163,7 +163,10 @@ int64_t idle_allocation_since_us(const struct job *j, size_t item)
     int64_t since_us = h->allocation_since_boot_us ? h->allocation_since_boot_us[item] : 0;
     if (j->state != JOB_RUNNING)
         return 0;
-    return since_us ? since_us : h->since_boot_us; /* the job's time also follows its CPU use */
+    if (since_us)
+        return since_us;
+    /* An unknown load is not idle, unless the administrator has defined idleness by CPU use. */
+    return j->daemon->config.idle.cpu_percent == IDLE_CPU_UNSET ? 0 : h->since_boot_us;
 }
 
 /* ---- policy ---- */

@@ -74,8 +74,8 @@ static void set_use(struct holder_usage *u, const uint64_t *owners, const struct
     struct attribution a = attribution_of(u->gpu, owners, part, OWNER_HOLDER);
     u->mem_known = a.mem_known;
     u->mem_bytes = a.mem_bytes;
-    u->load_known = a.load_known;
-    u->load_percent = a.load_percent;
+    u->load_known = a.own_load_known;
+    u->load_percent = a.own_load_percent;
 }
 
 /* ---- jobs ---- */

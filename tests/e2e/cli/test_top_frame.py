@@ -3,6 +3,10 @@ import re
 
 import pytest
 
+from clocks import Clock
+from harness import PROGRAMS, run, until
+from queries import look
+
 
 @pytest.mark.smoke
 def test_it_prints_one_plain_frame(divvy):
@@ -37,6 +41,36 @@ def test_without_divvyd_it_lists_processes(box, machine):
 
     neither = box.divvy.run("top", env={"DIVVY_NVML": "/nonexistent"}, check=False)
     assert neither.returncode == 3 and "/nonexistent" in neither.stdout
+
+
+@pytest.mark.slow
+def test_the_use_of_an_intruder_is_not_the_jobs(divvy, machine):
+    divvy.submit("--name", "mine", "--gpus", "1", "--card", "gpu0", "--", "divvy-probe", "--mem", "4G", "--seconds", "600")
+    until(lambda: look(divvy)[0]["processes"], "the job uses its GPU")
+    machine.program("intruder", "--mem", "20G", "--load", "90", "--kernel-us", "50000")
+    rows = r"mine .* 0% +4(\.\d)?/.*\n.* intruder .* [1-9]\d+% +20"
+    until(lambda: re.search(rows, divvy.run("top", env={"COLUMNS": "180"}).stdout), "each has its own figures", every=0.3)
+
+
+@pytest.mark.slow
+def test_a_slice_without_a_load_is_not_idle_because_its_job_uses_little_cpu(box, machine):
+    clock = Clock(box)
+    box.divvy.configure("gpus: {default: {pool: queue}}\nidle: {after: 2s, then: warn}\n")
+    divvy = box.divvy.start()
+    job = divvy.submit("--slice", "3g.40gb", "--", "divvy-probe", "--mem", "4G", "--seconds", "600")
+    until(lambda: clock.move(1) or look(divvy) and "next to nothing" in (divvy.show(job)["reason"] or ""), "its CPU use is low")
+    (held,) = divvy.ask("GET", "/v1/inventory?overview=true")[1]["cards"][0]["slices"]
+    assert held["hold"]["idle_since_wall_us"] is None
+
+
+@pytest.mark.root
+def test_only_the_owner_of_a_process_sees_its_arguments(divvy, machine):
+    machine.program("trainer", user=23456)
+    look(divvy)
+    own, other = (run("setpriv", f"--reuid={uid}", "--regid=65534", "--clear-groups", PROGRAMS / "divvy", "top",
+                      env={**divvy.env, "COLUMNS": "180"}, cwd="/").stdout for uid in (23456, 23457))
+    assert "trainer --seconds 600" in own
+    assert "trainer" in other and "--seconds" not in other
 
 
 def test_json_is_refused(box):

@@ -327,8 +327,8 @@ static void add_process_use(struct draft *d, const struct gpu *gpu, const struct
         text_addf(&d->cells[COLUMN_WHERE], "gpu%u", gpu->ordinal);
     if (p->mem_bytes != UINT64_MAX)
         d->row.used_bytes = (d->row.used_bytes > 0 ? d->row.used_bytes : 0) + (int64_t)p->mem_bytes;
-    if (p->load_known && p->load_percent > d->row.load_percent)
-        d->row.load_percent = p->load_percent;
+    if (process_load_percent(gpu, p) > d->row.load_percent)
+        d->row.load_percent = process_load_percent(gpu, p);
 }
 
 /* One row for all the GPUs that the process uses. */
@@ -346,7 +346,7 @@ static void add_process(const struct builder *b, const struct gpu_process *p)
     server_state_user_text(b->state, p->uid, user);
     text_addf(&d.cells[COLUMN_ID], "pid %d", (int)p->pid);
     text_add(&d.cells[COLUMN_USER], user);
-    text_add(&d.cells[COLUMN_NAME], p->name);
+    server_state_add_command(&d.cells[COLUMN_NAME], b->state, p);
     text_add(&d.cells[COLUMN_STATE], p->ownership == OWNERSHIP_UNMANAGED ? "unmanaged"
                                      : p->graphics                       ? "graphics"
                                                                          : "compute");

@@ -9,6 +9,7 @@ void server_state_done(struct server_state *s)
     inventory_done(&s->inventory);
     free(s->closed_gpus);
     free(s->users);
+    free(s->processes);
 }
 
 void server_state_drop(struct server_state *s, enum resource r, const char *error)
@@ -98,6 +99,34 @@ void server_state_user_text(const struct server_state *s, uid_t uid, char ret[US
         text_fit(ret, USER_NAME_SIZE, name);
     else
         (void)snprintf(ret, USER_NAME_SIZE, "%u", (unsigned)uid); /* always fits */
+}
+
+const struct process_details *server_state_find_process(const struct server_state *s,
+                                                        const struct gpu_process *p)
+{
+    for (size_t i = 0; i < s->process_count; i++)
+        if (s->processes[i].pid == p->pid && s->processes[i].start_ticks == p->start_ticks)
+            return &s->processes[i];
+    return NULL;
+}
+
+void server_state_add_command(struct text *t, const struct server_state *s,
+                              const struct gpu_process *p)
+{
+    const struct process_details *details = server_state_find_process(s, p);
+    text_add(t, p->name);
+    if (details && details->arguments[0])
+        text_addf(t, " %s", details->arguments);
+}
+
+/* The driver is asked for the load of each process only if several share a busy GPU. */
+int64_t process_load_percent(const struct gpu *gpu, const struct gpu_process *p)
+{
+    if (p->load_known)
+        return p->load_percent;
+    if (gpu->mig_now || !(gpu->known & KNOWN_LOAD))
+        return -1;
+    return gpu->process_count == 1 || !gpu->load_percent ? (int64_t)gpu->load_percent : -1;
 }
 
 int64_t member_number(const json_t *object, const char *key, int64_t absent)

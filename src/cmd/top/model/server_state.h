@@ -52,6 +52,14 @@ struct user_name {
     char name[USER_NAME_SIZE];
 };
 
+/* What this host's /proc says about a GPU process. */
+struct process_details {
+    pid_t pid;
+    uint64_t start_ticks;
+    int64_t start_boot_us;
+    char arguments[160]; /* printable; "" if the viewer may not see them */
+};
+
 struct server_state {
     enum state_source source;
     enum cluster_kind cluster;
@@ -67,6 +75,8 @@ struct server_state {
     struct inventory inventory;
     struct user_name *users;
     size_t user_count, user_alloc;
+    struct process_details *processes;
+    size_t process_count;
 };
 
 void server_state_done(struct server_state *s);
@@ -94,6 +104,15 @@ void server_state_add_user(struct server_state *s, uid_t uid, const char *name);
 const char *server_state_find_user(const struct server_state *s, uid_t uid);
 /* The name, else the number; "?" for the UID -1. */
 void server_state_user_text(const struct server_state *s, uid_t uid, char ret[USER_NAME_SIZE]);
+
+/* NULL if the process is not visible on this host. */
+const struct process_details *server_state_find_process(const struct server_state *s,
+                                                        const struct gpu_process *p);
+/* Appends its name, and its arguments if they are known. */
+void server_state_add_command(struct text *t, const struct server_state *s,
+                              const struct gpu_process *p);
+/* Its load in percent; -1: unknown. */
+int64_t process_load_percent(const struct gpu *gpu, const struct gpu_process *p);
 
 /* Members of a JSON object, which may be NULL. A missing one is `absent`, or NULL. */
 int64_t member_number(const json_t *object, const char *key, int64_t absent);

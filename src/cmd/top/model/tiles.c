@@ -9,6 +9,7 @@
 #include "cmd/top/model/short_text.h"
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/shared_gpu_capacity.h"
+#include "core/gpu/unmanaged_process.h"
 #include "core/proto/lease.h"
 
 /* Shorter pauses, such as loading a model or a checkpoint, are not shown. The page does the same. */
@@ -210,6 +211,17 @@ static json_t *find_offer(const struct division *d, const char *kind)
     return NULL;
 }
 
+/* The figures of the GPU or slice `s` include an unmanaged process that has entered it. */
+static void exclude_intruders(struct tile *tile, const struct division *d, const struct slice *s,
+                              json_t *parent)
+{
+    json_t *hold = json_object_get(parent, "hold");
+    if (tile->item.kind == ITEM_PROCESS || !unmanaged_process_on(&d->g->gpu, s))
+        return;
+    tile->load_percent = member_number(hold, "load_percent", -1);
+    tile->used_bytes = member_number(hold, "mem_used_bytes", -1);
+}
+
 static void add_whole(const struct division *d)
 {
     const struct gpu *gpu = &d->g->gpu;
@@ -220,6 +232,7 @@ static void add_whole(const struct division *d)
         tile->used_bytes = (int64_t)gpu->mem_used_bytes;
         tile->total_bytes = (int64_t)gpu->mem_total_bytes;
     }
+    exclude_intruders(tile, d, NULL, d->json);
 }
 
 /* ---- slices ---- */
@@ -275,6 +288,7 @@ static void add_held_slice(const struct division *d, size_t i)
         tile->used_bytes = (int64_t)s->mem_used_bytes;
         tile->total_bytes = (int64_t)s->mem_total_bytes;
     }
+    exclude_intruders(tile, d, s, json);
     place_slice(tile, d, i);
 }
 

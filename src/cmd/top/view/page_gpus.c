@@ -227,6 +227,9 @@ static void add_process(struct table *t, const struct server_state *s, const str
     static const char *const ownerships[] = { "", "", "exempt", "unmanaged" };
     const struct slice *slice = p->gi == NOT_AN_INSTANCE ? NULL : gpu_slice(gpu, p->gi, p->ci);
     AUTO(text) struct text where = TEXT_INIT, memory = TEXT_INIT;
+    AUTO(text) struct text age = TEXT_INIT, command = TEXT_INIT;
+    const struct process_details *details = server_state_find_process(s, p);
+    int64_t load = process_load_percent(gpu, p);
     char user[USER_NAME_SIZE];
     server_state_user_text(s, p->uid, user);
     if (slice)
@@ -235,12 +238,16 @@ static void add_process(struct table *t, const struct server_state *s, const str
         text_addf(&where, "gpu%u", gpu->ordinal);
     if (p->mem_bytes != UINT64_MAX)
         text_add_size(&memory, p->mem_bytes);
+    if (details)
+        short_add_duration(&age, s->now.boot_us - details->start_boot_us);
+    server_state_add_command(&command, s, p);
     table_cell(t, where.buf);
     table_cellf(t, "%d", (int)p->pid);
     table_cell(t, user);
-    table_cell(t, p->name);
+    table_cell(t, command.len ? command.buf : "");
     table_cell(t, memory.len ? memory.buf : "n/a");
-    add_reading(t, p->load_known, p->load_percent, "%");
+    add_reading(t, load >= 0, (uint32_t)load, "%");
+    table_cell(t, age.len ? age.buf : "n/a");
     table_cell(t, ownerships[p->ownership]);
     table_set_colour(t, p->ownership == OWNERSHIP_UNMANAGED ? COLOUR_WAIT : COLOUR_DIM);
 }
@@ -255,6 +262,7 @@ static void add_processes(const struct model *m, struct canvas *c)
     table_column(&t, "COMMAND", TABLE_TRUNCATE);
     table_column(&t, "MEMORY", TABLE_RIGHT);
     table_column(&t, "LOAD", TABLE_RIGHT);
+    table_column(&t, "AGE", TABLE_RIGHT);
     table_column(&t, "", 0);
     for (size_t i = 0; i < inv->gpu_count; i++)
         for (size_t k = 0; k < inv->gpus[i].gpu.process_count; k++)

@@ -26,10 +26,14 @@ export function fault(gpu) {
   return { title: t(`health.${state}`), detail };
 }
 
-/** @type {(hold: Hold, load: Maybe<number>) => Pick<Cell, 'state' | 'hold' | 'load'>} */
-function held(hold, load) {
+/**
+ * A job has its own figures, because those of its device may include an unmanaged process.
+ * @type {(hold: Hold, device: Pick<Hold, 'load_percent' | 'mem_used_bytes'>) => Pick<Cell, 'state' | 'hold' | 'load' | 'used'>}
+ */
+function held(hold, device) {
   const managed = hold.kind === 'job' || hold.kind === 'lease';
-  return { state: !managed ? 'unmanaged' : idleTime(hold) ? 'idle' : 'used', hold, load: hold.load_percent ?? load };
+  const { load_percent: load, mem_used_bytes: used } = hold.load_percent === undefined ? device : hold;
+  return { state: !managed ? 'unmanaged' : idleTime(hold) ? 'idle' : 'used', hold, load, used };
 }
 
 /** @type {(free: Free) => Pick<Cell, 'state' | 'title' | 'detail' | 'size' | 'bytes' | 'until'>} */
@@ -65,7 +69,7 @@ function sliceCells(gpu) {
     cells.push(cell);
   for (const slice of gpu.slices ?? []) {
     const at = position(slice, units);
-    if (slice.hold) add({ ...at, ...held(slice.hold, slice.load_percent) });
+    if (slice.hold) add({ ...at, ...held(slice.hold, slice) });
     else if (failed(slice)) add({ ...at, state: 'fault', title: t('health.sick'), detail: healthCause(slice) });
   }
   for (const free of gpu.free ?? []) {
@@ -88,7 +92,7 @@ function shareCells(gpu, { shares, room_bytes: room }) {
     ...shares.map(({ mem_bytes: bytes, hold }) => ({
       bytes,
       size: size(bytes),
-      ...held(hold ?? { kind: 'unknown' }, null),
+      ...held(hold ?? { kind: 'unknown' }, {}),
     })),
     ...(gpu.free ?? [])
       .filter((free) => free.kind === 'share')
@@ -148,7 +152,7 @@ export function cellsOf(gpu) {
   const reachable = gpu.health === 'ok' || gpu.health === 'reset required';
   if (reachable && gpu.vgpu?.vgpus.length) return vgpuCells(gpu, gpu.vgpu.vgpus);
   if (reachable && !gpu.shared?.shares.length && gpu.hold && !gpu.slices?.some((slice) => slice.hold)) {
-    return [{ ...WHOLE, ...held(gpu.hold, gpu.load_percent) }];
+    return [{ ...WHOLE, ...held(gpu.hold, gpu) }];
   }
   const cells = !reachable ? [] : gpu.shared ? shareCells(gpu, gpu.shared) : sliceCells(gpu);
   if (problem && !cells.some((cell) => cell.hold)) return [{ ...WHOLE, state: 'fault', ...problem }];

@@ -23,7 +23,8 @@ function describe(cell, hold) {
   const activity = cell.state === 'idle' ? t('idle.for', { time: duration(idleTime(hold)) }) : percent(cell.load);
   const until = hold.until_wall_us ? t('until', { time: time(hold.until_wall_us) }) : '';
   const order = cell.state === 'idle' ? [activity, until] : [until, activity];
-  return { title, name: (first && second) || '', facts: [kind === title ? '' : kind, ...order, cell.size] };
+  const memory = cell.used ? t('map.memory', { size: size(cell.used) }) : '';
+  return { title, name: (first && second) || '', facts: [kind === title ? '' : kind, ...order, cell.size, memory] };
 }
 
 /** @type {(gpu: Gpu, cell: Cell, me?: Me) => HTMLElement} */

@@ -39,7 +39,7 @@ function dailyChart({ days = [], daily_other: other }, lines) {
   /** @type {(name: string, parts: Maybe<Daily>[]) => Parameters<typeof stackedBars>[0]['series'][0]} */
   const merged = (name, parts) => ({
     name,
-    values: days.map((_, i) => sum(parts.map((part) => part?.held_gpu_hours[i]))),
+    values: days.map((_, i) => sum(parts.flatMap((part) => [part?.held_gpu_hours[i], part?.unmanaged_gpu_hours?.[i]]))),
     pale: days.map((_, i) => sum(parts.map((part) => part?.idle_gpu_hours[i]))),
   });
   const series = lines.slice(0, COLOURS).map((line) => merged(line.key, [line.daily]));
