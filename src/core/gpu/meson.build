@@ -20,7 +20,7 @@ gpu = static_library('gpu',
   'shared_gpu_capacity.c',
   'telemetry.c',
   'unified_memory.c',
-  'unmanaged_process.c',
+  'unmanaged/unmanaged_process.c',
   dependencies: jansson_dep,
   kwargs: hot_module)
 gpu_dep = declare_dependency(link_with: gpu,

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "core/gpu/gpu_address.h"
-#include "core/gpu/unmanaged_process.h"
+#include "core/gpu/unmanaged/unmanaged_process.h"
 #include "core/plan/layout_instances.h"
 
 static const char *const verdict_words[] = {

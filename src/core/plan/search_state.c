@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "core/gpu/shared_gpu_capacity.h"
-#include "core/gpu/unmanaged_process.h"
+#include "core/gpu/unmanaged/unmanaged_process.h"
 
 #define LARGE_SHARE_DIVISOR 2 /* a share above half a GPU is large */
 

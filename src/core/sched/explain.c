@@ -4,7 +4,7 @@
 
 #include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
-#include "core/gpu/unmanaged_process.h"
+#include "core/gpu/unmanaged/unmanaged_process.h"
 #include "core/job/share_time.h"
 #include "core/plan/fit_test.h"
 #include "core/plan/share_rejection.h"

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "core/gpu/unmanaged_process.h"
+#include "core/gpu/unmanaged/unmanaged_process.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/users/users.h"

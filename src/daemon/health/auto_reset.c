@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "core/gpu/unmanaged_process.h"
+#include "core/gpu/unmanaged/unmanaged_process.h"
 #include "daemon/health/internal.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/events/gpu_log.h"

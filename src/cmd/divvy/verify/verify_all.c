@@ -13,7 +13,7 @@
 #include "cmd/divvy/verify/verify_run.h"
 #include "cmd/divvy/verify/verify_summary.h"
 #include "cmd/divvy/verify/verify_torch.h"
-#include "core/gpu/unmanaged_process.h"
+#include "core/gpu/unmanaged/unmanaged_process.h"
 #include "core/health/cuda_start.h"
 
 #define BUNDLE_STEM "divvy-verify"

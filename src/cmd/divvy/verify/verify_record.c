@@ -9,7 +9,7 @@
 #include "client/command/interrupt.h"
 #include "cmd/divvy/verify/verify_job.h"
 #include "cmd/divvy/verify/verify_report.h"
-#include "core/gpu/unmanaged_process.h"
+#include "core/gpu/unmanaged/unmanaged_process.h"
 #include "host/driver/recording/exercise_gpu.h"
 
 #define LOCK_TRIES 100

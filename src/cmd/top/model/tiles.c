@@ -9,7 +9,7 @@
 #include "cmd/top/model/short_text.h"
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/shared_gpu_capacity.h"
-#include "core/gpu/unmanaged_process.h"
+#include "core/gpu/unmanaged/unmanaged_process.h"
 #include "core/proto/lease.h"
 
 /* Shorter pauses, such as loading a model or a checkpoint, are not shown. The page does the same. */

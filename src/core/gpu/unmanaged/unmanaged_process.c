@@ -1,4 +1,4 @@
-#include "core/gpu/unmanaged_process.h"
+#include "core/gpu/unmanaged/unmanaged_process.h"
 
 #include "core/gpu/shared_gpu_capacity.h"
 

@@ -4,8 +4,8 @@
  * A small idle process holds nothing, and neither does one that has entered a job's GPU. Both still
  * use memory, and prevent a reset or a change of the MIG mode.
  */
-#ifndef DIVVY_CORE_GPU_UNMANAGED_PROCESS_H
-#define DIVVY_CORE_GPU_UNMANAGED_PROCESS_H
+#ifndef DIVVY_CORE_GPU_UNMANAGED_UNMANAGED_PROCESS_H
+#define DIVVY_CORE_GPU_UNMANAGED_UNMANAGED_PROCESS_H
 
 #include "core/gpu/gpu_request.h"
 #include "core/gpu/inventory.h"
