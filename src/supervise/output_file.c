@@ -31,7 +31,7 @@ static pid_t fork_with_pipe(int *ret_fd)
 static int await_child(pid_t pid, int ended, int wait_ms)
 {
     int status = 0;
-    struct pollfd p = { .fd = ended, .events = POLLIN };
+    struct pollfd p = { .fd = ended, .events = POLLHUP }; /* data does not mean that it has ended */
     if (pid < 0 || poll(&p, 1, wait_ms) <= 0 || waitpid(pid, &status, 0) != pid)
         return -1;
     return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
