@@ -42,19 +42,13 @@ static int summarize(const struct session *s, struct client *c, const struct swe
                      bool has_params, struct text *t, struct err *e)
 {
     AUTO(job_view) struct job_view task = { .id = 0 };
-    AUTO(text) struct text doubtful = TEXT_INIT;
-    int r = sweep_add_maybe_short(c, sweep, &doubtful, e);
-    if (r < 0)
-        return r;
-    if (doubtful.len)
-        subcommand_note("%s", doubtful.buf);
     AUTO(note_groups) struct note_groups notes = { .items = NULL };
     note_groups_add_sweep(&notes, c, sweep);
     note_groups_report(&notes); /* scripts read the summary */
     array_summary(c, sweep, sweep->of_batch || has_params, &s->screen, t);
     if (sweep->of_batch)
         return 0;
-    r = client_job(c, array_relevant_task(sweep), &task, e);
+    int r = client_job(c, array_relevant_task(sweep), &task, e);
     if (r < 0)
         return r;
     text_add(t, "\n");
@@ -72,19 +66,31 @@ static int print_results_json(const struct session *s, struct client *c, const s
     return subcommand_print_json(j);
 }
 
+static int report_maybe_short(struct client *c, const struct sweep *sweep, struct err *e)
+{
+    AUTO(text) struct text tasks = TEXT_INIT;
+    int r = sweep_add_maybe_short(c, sweep, &tasks, e);
+    if (tasks.len)
+        subcommand_note("%s", tasks.buf);
+    return r;
+}
+
 static int show_sweep(const struct session *s, struct client *c, struct show_call *call,
                       const struct job_view *member, enum sweep_scope scope)
 {
     AUTO(sweep) struct sweep sweep = { .tasks = NULL };
     struct err e = ERR_INIT;
+    bool draws_table = s->screen.tty && !s->json && !call->csv;
     int r = sweep_read(c, member, scope, &sweep, &e);
+    if (r >= 0 && !draws_table)
+        r = report_maybe_short(c, &sweep, &e);
     if (r < 0)
         return subcommand_fail(s, &e);
     if (s->json)
         return print_results_json(s, c, &sweep);
     if (call->csv)
         r = task_results_read(c, &sweep, NULL, &call->rows, &e);
-    else if (s->screen.tty)
+    else if (draws_table)
         r = results_table_draw(c, &sweep, &s->screen, &call->out, &e);
     else
         r = summarize(s, c, &sweep, json_object_get(member->json, "params"), &call->out, &e);
