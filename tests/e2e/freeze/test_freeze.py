@@ -213,3 +213,20 @@ def test_a_snapshot_does_not_grow_with_logs_and_data(project):
     before = files_of_snapshot()
     project.write({name: "x" for n in range(300) for name in (f"divvy-900_{n}.out", f"data/{n}.jpg")})
     assert files_of_snapshot() == before
+
+
+@pytest.mark.slow
+def test_running_jobs_of_two_snapshots_take_different_run_numbers(project):
+    project.commit({"train.sh": """
+        await() { until [ -e ../$1 ]; do sleep 0.05; done; }
+        touch ../$1.ready; await $2
+        mkdir -p runs; n=1; until mkdir runs/$n; do n=$((n + 1)); done
+        printf $1 >runs/$n/best.pt; touch ../$1.saved; await wide.saved"""})
+    narrow = project.hold("--", "sh", "train.sh", "narrow", "wide.ready")
+    project.write({"model.sh": "width=16"})
+    wide = project.hold("--", "sh", "train.sh", "wide", "narrow.saved")
+    project.divvy.run("release", narrow)
+    for job in wide, narrow:
+        project.finish(job)
+    assert project.snapshot(narrow) != project.snapshot(wide)
+    assert [project.read(f"runs/{n}/best.pt") for n in (1, 2)] == ["narrow", "wide"]
