@@ -19,7 +19,7 @@ HOLD = "--", PROBE, "--quiet", "--mem", "1G", "--seconds", "600"
 
 def old_client(divvy, *words):
     done = harness.run(OLD / "divvy", *words, env=divvy.env)
-    assert not done.stderr or (words[0] == "why" and done.stderr.startswith(("Its log says: ", f"#{words[1]} waited "))), (
+    assert not done.stderr or (words[0] == "why" and done.stderr.startswith(("Its log says: ", "Note: ", f"#{words[1]} waited "))), (
         words, done.stderr)
     return done.stdout
 

@@ -156,10 +156,12 @@ static int launch(struct job *j, struct err *e)
         r = jobdir_create(d->paths.jobs, &spec, e);
     if (r == -EEXIST && recover_corrupt_dir(d, j->id, spec.attempt))
         r = jobdir_create(d->paths.jobs, &spec, e);
+    bool has_directory = r >= 0 || r == -EEXIST;
+    if (has_directory)
+        job_add_launch_notes(j, &spec);
     jobdir_spec_done(&spec);
-    if (r < 0 && r != -EEXIST)
+    if (!has_directory)
         return r;
-    job_add_launch_notes(j);
     KILLPOINT(FOLDER_MADE);
     watch_dir(j, dir);
     j->attempt->launched_boot_us = clock_now().boot_us;

@@ -178,6 +178,12 @@ char *pytorch_hook_directory(const struct jobdir_spec *s)
     return is_used ? take_ptr(path) : NULL;
 }
 
+bool pytorch_hook_fills_empty_path(const struct jobdir_spec *s)
+{
+    const char *path = own_search_path(s);
+    return text_starts(path, EMPTY_MARK "/") && is_hook_directory(path);
+}
+
 /* ---- the report ---- */
 
 size_t pytorch_hook_read_peaks(const char *parent, uint64_t job_id, uint32_t attempt,

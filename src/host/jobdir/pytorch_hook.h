@@ -44,6 +44,9 @@ int pytorch_hook_add(const char *parent, const char *jobs, struct jobdir_spec *s
 /* The directory, if pytorch_hook_add has given this attempt one; otherwise NULL. */
 char *pytorch_hook_directory(const struct jobdir_spec *s);
 
+/* True if pytorch_hook_add has put the hook into a PYTHONPATH that was empty. */
+bool pytorch_hook_fills_empty_path(const struct jobdir_spec *s);
+
 /* Returns the number of processes that have reported. */
 size_t pytorch_hook_read_peaks(const char *parent, uint64_t job_id, uint32_t attempt,
                                struct pytorch_peak ret[PYTORCH_PEAKS_MAX]);

@@ -88,10 +88,10 @@ def shared(box):
 def test_a_job_cannot_crowd_out_other_notes(shared, box):
     script = f'seq 1000 1<>"${{PYTHONPATH%%:*}}/trim"; until [ -e end ]; do sleep 0.02; done; {MONITORED}'
     job = shared.submit("--gpu-mem", "4G", "--", "sh", "-c", script, cwd=box.folder)
-    until(lambda: shared.notes(job), "notes are visible while the job runs")
+    until(lambda: "8" in shared.notes(job), "notes are visible while the job runs")
     (box.folder / "end").touch()
     shared.wait(job)
-    *own, last = shared.notes(job).splitlines()
+    _about_the_hook, *own, last = shared.notes(job).splitlines()
     assert own == list("12345678") and STOPPED in last
 
 
@@ -99,7 +99,7 @@ def test_a_job_cannot_crowd_out_other_notes(shared, box):
 @pytest.mark.parametrize("terminal", [True, False])
 def test_divvyd_advises_run_only_on_a_terminal(shared, terminal):
     script = '''"$0" -q --mem 5G --seconds 600 &
-        until "$1" show $DIVVY_JOB_ID | grep -q ^note; do sleep 0.2; done'''
+        until "$1" show $DIVVY_JOB_ID | grep -q '^note.*exceeded'; do sleep 0.2; done'''
     words = "run", "--no-pty", "--gpu-mem", "4G", "--", "sh", "-c", script, PROGRAMS / "divvy-probe", shared.client
     said = on_terminal(shared, *words) if terminal else shared.run(*words).stderr
     assert said.count("exceeded its share") == terminal

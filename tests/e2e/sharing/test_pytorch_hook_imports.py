@@ -49,3 +49,16 @@ def test_a_job_submits_the_search_path_that_a_shell_would(box, queue):
     submitted = in_job(queue, script, {}).splitlines()
     seen = [queue.run("run", "--", "sh", "-c", 'echo "$PYTHONPATH"', env={"PYTHONPATH": path}).stdout for path in submitted]
     assert "".join(seen) == in_shell(box, script, {})
+
+
+def test_show_tells_a_shell_script_that_the_search_path_is_no_longer_empty(box, queue):
+    def is_told(*command, **env):
+        job = queue.submit("--gpu-mem", "4G", *command, env=env, cwd=box.folder)
+        assert queue.run("wait", job).stderr == ""
+        return "${PYTHONPATH:-src}" in queue.run("show", job).stdout
+
+    write(box.folder, {"train.sh": "#!/bin/sh\n", "job": "#!/bin/sh\n"})
+    (box.folder / "train.sh").chmod(0o755)
+    assert is_told("job") and is_told("--", "./train.sh") and is_told("--", "nice", "/bin/bash", "job")
+    assert not is_told("--", "true")
+    assert not is_told("job", PYTHONPATH="src") and not is_told("job", DIVVY_PYTORCH_HOOK="off")

@@ -4,7 +4,6 @@
 #   in               a regular expression for the parts of the outcome that may differ
 #   reason           why Divvy does not give the shell's result
 #   told             a regular expression that the submission or `divvy show` must print
-#   only_in          marks a known fault: Divvy prints nothing, and only this page of the manual has `told`
 #   sometimes        true if it depends on timing. Otherwise the test fails when the difference is gone.
 
 - programs: [growing_batches, largest_batches_in_the_middle]
@@ -30,7 +29,6 @@
   in: (status|stdout|stderr) \d
   reason: The PyTorch hook is in PYTHONPATH, so the script does not use its default value.
   told: \$\{PYTHONPATH:-
-  only_in: docs/user/shared-gpus.md
 
 - programs: [copy_the_settings_with_cp]
   ways: [edited]

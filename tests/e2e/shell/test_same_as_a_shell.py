@@ -62,18 +62,13 @@ def comparison():
         yield made
 
 
-def is_told(entry, told):
-    text = (harness.SOURCE / entry["only_in"]).read_text() if "only_in" in entry else told()
-    return re.search(entry["told"], text)
-
-
 def faults(different, entries, told):
     unlisted = dict(different)
     for entry in entries:
         parts = [part for part in different if re.fullmatch(entry["in"], part)]
         if not parts and not entry.get("sometimes"):
             yield f"listed, but not different: {entry['reason']}"
-        if parts and not is_told(entry, told):
+        if parts and not re.search(entry["told"], told()):
             yield f"the user is not told: {entry['reason']}"
         for part in parts:
             unlisted.pop(part, None)

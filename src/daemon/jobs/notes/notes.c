@@ -1,10 +1,15 @@
 #include "daemon/jobs/notes/notes.h"
 
+#include <string.h>
+
+#include "base/file.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/store/history/job_notes.h"
+#include "host/jobdir/pytorch_hook.h"
 
 static json_t *load(const struct job *j)
 {
@@ -61,8 +66,38 @@ static void advise(const struct job *j, const char *text)
     job_add_note(j, (struct job_note){ .text = text });
 }
 
-void job_add_launch_notes(const struct job *j)
+static bool names_shell_or_script(const char *word)
 {
+    static const char *const shells[] = { "sh", "bash", "dash", "zsh" };
+    const char *suffix = strrchr(word, '.');
+    for (size_t i = 0; i < ARRAY_LEN(shells); i++)
+        if (text_same(file_base_name(word), shells[i]) ||
+            (suffix && text_same(suffix + 1, shells[i])))
+            return true;
+    return false;
+}
+
+/* A launcher may come first, as in `uv run bash train.sh`. */
+static bool runs_shell_script(const struct job_spec *job)
+{
+    for (char *const *word = job->argv; *word; word++)
+        if (names_shell_or_script(*word))
+            return true;
+    return job->script != NULL;
+}
+
+static void note_hook_in_empty_path(const struct job *j, const struct jobdir_spec *spec)
+{
+    static const char text[] =
+        "PYTHONPATH holds Divvy's PyTorch hook. If the script expects it to be empty, as "
+        "${PYTHONPATH:-src} does, submit with DIVVY_PYTORCH_HOOK=off";
+    if (pytorch_hook_fills_empty_path(spec) && runs_shell_script(&spec->job))
+        job_add_note(j, (struct job_note){ .text = text, .kind = JOB_NOTE_DETAIL });
+}
+
+void job_add_launch_notes(const struct job *j, const struct jobdir_spec *spec)
+{
+    note_hook_in_empty_path(j, spec);
     if (j->request.no_shim && j->attempt->place.count && j->attempt->place.items[0].shim)
         advise(j, "--no-shim is ignored, because this server now requires the CUDA shim");
     if (j->auto_rerun && j->request.auto_mem)

@@ -12,6 +12,7 @@
 #include "core/job/output/job_notes.h"
 
 struct job;
+struct jobdir_spec;
 
 /* New advice also goes to `divvy run` on a terminal. */
 void job_add_note(const struct job *j, struct job_note note);
@@ -20,6 +21,6 @@ bool job_has_note(const struct job *j, const char *topic);
 /* Adds the supervisor's notes from the job directory `dir`. It may be called repeatedly. */
 void job_import_notes(const struct job *j, int dir);
 /* Notes the ways in which the attempt that is being launched differs from the request. */
-void job_add_launch_notes(const struct job *j);
+void job_add_launch_notes(const struct job *j, const struct jobdir_spec *spec);
 
 #endif
