@@ -11,6 +11,7 @@
 #include "daemon/jobs/internal.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/notes/notes.h"
+#include "daemon/jobs/share_borrowing_state.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/store/job_update.h"
 #include "host/jobdir/pytorch_hook.h"
@@ -245,6 +246,16 @@ static void learn_ram(const struct job *j)
     }
 }
 
+/* A share that has grown may end so large that it no longer looks like a part of a GPU. */
+static bool may_have_been_short(const struct job *j, const struct allocation *had,
+                                uint64_t peak_bytes)
+{
+    bool was_resized = j->attempt->shares && j->attempt->shares->booked_us;
+    if (was_resized && j->gpu_estimate.uneven)
+        return true;
+    return auto_size_maybe_short(j->gpu_estimate, had, peak_bytes);
+}
+
 static void mark_maybe_short(struct job *j)
 {
     static const char text[] =
@@ -264,7 +275,7 @@ static void learn_from_success(struct job *j, const struct allocation *had,
         set_measured(j);
         measure_nearly_done(j);
     }
-    if (auto_size_maybe_short(j->gpu_estimate, had, needed->gpu_mem_peak_bytes))
+    if (may_have_been_short(j, had, needed->gpu_mem_peak_bytes))
         mark_maybe_short(j);
     learn_ram(j);
     if (!j->gpu_estimate.peak_mib)

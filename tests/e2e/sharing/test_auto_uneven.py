@@ -131,6 +131,18 @@ def test_a_task_that_outgrows_the_measurement_ends_the_sharing(box):
 
 
 @pytest.mark.slow
+def test_a_task_whose_share_grows_beyond_half_of_the_gpu_is_marked(box):
+    divvy = serve(box, more="soft_defaults: on")
+    sweep(box, ["5G", "14G", "5G"])
+    measure_ends(box, 1, 3)
+    until(lambda: requested_gib(divvy, 2) == 15, "its share has grown")
+    divvy.kill()
+    divvy.start()
+    complete(box, 2)
+    assert f"#1_1 {MARK}" in said(divvy, "show", 1)
+
+
+@pytest.mark.slow
 def test_a_task_that_shrinks_below_the_measurement_is_marked(box):
     divvy = serve(box, more="sharing: {shim: on}")
     shrink = '[ $DIVVY_JOB_ID != 2 ] || ! "$0" -q --mem 8G --seconds 0 || exit 1\n'
