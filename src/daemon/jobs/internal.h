@@ -16,6 +16,7 @@ struct ports {
     bool used[PORTS];   /* assigned to a job */
     bool in_use[PORTS]; /* another program was listening at the last scan */
     int64_t sampled_boot_us;
+    uint32_t offset; /* random; 0: not drawn yet */
 };
 
 struct job_storage {

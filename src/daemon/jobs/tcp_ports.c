@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -38,11 +39,11 @@ static void ports_read(struct ports *p, const char *path)
     }
 }
 
-/* Returns a free port, or 0. The search starts at the job ID, to avoid immediate reuse. */
-static uint32_t ports_choose(const struct ports *p, uint64_t id)
+/* Returns a free port, or 0. */
+static uint32_t ports_choose(const struct ports *p, uint64_t start)
 {
     for (uint32_t i = 0; i < PORTS; i++) {
-        uint32_t at = (uint32_t)((id + i) % PORTS);
+        uint32_t at = (uint32_t)((start + i) % PORTS);
         if (!p->used[at] && !p->in_use[at])
             return PORT_FIRST + at;
     }
@@ -60,11 +61,19 @@ static void scan_listeners(struct ports *p)
     ports_read(p, "/proc/net/tcp6");
 }
 
+/* The job ID avoids immediate reuse. The offset separates a host's queues, which have equal IDs. */
+static uint64_t search_start(struct ports *p, uint64_t id)
+{
+    if (!p->offset && getrandom(&p->offset, sizeof p->offset, GRND_NONBLOCK) < 0)
+        p->offset = (uint32_t)clock_now().boot_us;
+    return p->offset + id;
+}
+
 void port_choose(struct job *j)
 {
     struct ports *p = &j->daemon->jobs->ports;
     scan_listeners(p);
-    j->port = ports_choose(p, j->id);
+    j->port = ports_choose(p, search_start(p, j->id));
     port_reserve(j);
 }
 

@@ -1,6 +1,10 @@
 """Each job has a port of its own: no two that run have the same, over restarts and without luck."""
 import socket
 
+import pytest
+
+import harness
+
 SAY = ["--", "sh", "-c", 'echo "$DIVVY_PORT $MASTER_PORT"; exec sleep 60']
 
 
@@ -46,3 +50,16 @@ def test_a_deepspeed_job_is_told_to_pass_its_port(divvy, box):
         assert [warns("job.sh"), warns("--", "sh", "job.sh"), warns("--", "sh", "-c", line)] == [not option] * 3
     (box.folder / "job.sh").write_text("#!/bin/sh\ndeepspeed --master_port=29501 train.py\n")
     assert warns("job.sh")
+
+
+def first_port_of_a_new_queue():
+    with harness.Box() as box:
+        box.machine.up("rtx4090:1")
+        box.divvy.configure("mode_hold: 0s\n")
+        return int(box.divvy.start().run("run", "--", "printenv", "MASTER_PORT").stdout)
+
+
+@pytest.mark.slow
+def test_the_queues_of_a_host_begin_at_different_ports():
+    first = first_port_of_a_new_queue()
+    assert any(first_port_of_a_new_queue() != first for _ in range(3))  # one pair in 4,000 is equal by chance
