@@ -60,6 +60,11 @@ def mebibytes(sizes):
     return -(-max(sizes.values()) >> 20)
 
 
+def has_expandable_segments():
+    settings = os.environ.get("PYTORCH_ALLOC_CONF", "") + os.environ.get("PYTORCH_CUDA_ALLOC_CONF", "")
+    return "expandable_segments:True" in settings.replace(" ", "")
+
+
 class Watcher:
     """The lock is held during each call into PyTorch, so whoever takes it knows that none is under way."""
 
@@ -185,6 +190,9 @@ class Watcher:
             if self.stopped:
                 return False
             cached = self.measure()
+            if sum(map(bool, self.reserved.values())) > 1 and has_expandable_segments():
+                self.stop()  # empty_cache would unmap memory that another GPU's kernels still use
+                return False
             quietly(self.report)
             over = [device for device, size in cached.items()
                     if share and size > max(share - CONTEXT_BYTES, SLACK * self.tensors[device])]

@@ -66,6 +66,19 @@ def test_it_leaves_a_cache_that_fits_or_is_needed(python, steps):
     assert python(f"init(); {steps}; wait_for_checks(); assert 'empty_cache' not in calls").stderr == ""
 
 
+@pytest.mark.parametrize("variable, value, gpus, trims", [
+    ("PYTORCH_CUDA_ALLOC_CONF", "True", 2, False), ("PYTORCH_ALLOC_CONF", " True", 2, False),
+    ("PYTORCH_ALLOC_CONF", "True", 1, True), ("PYTORCH_ALLOC_CONF", "False", 2, True)])
+def test_it_does_not_trim_expandable_segments_on_several_gpus(python, variable, value, gpus, trims):
+    python(f"""
+        os.environ["{variable}"] = "max_split_size_mb:64,expandable_segments:{value}"
+        torch.cuda.device = {2 - gpus}
+        init(), step(100), wait_for_checks()
+        torch.cuda.device = 1
+        overflow()
+        assert ("empty_cache" in calls) == {trims}""")
+
+
 def test_without_the_trim_file_it_only_reports(box, python):
     (box.folder / "hook/trim").unlink()
     python("init(), overflow(); assert 'empty_cache' not in calls; torch.cuda.peak = 0; wait_for_checks()")
