@@ -288,13 +288,15 @@ void attempt_exec(struct attempt *a)
 }
 
 /* If a task dies of this signal, its other processes have until `until_us` to handle it. */
-static void deliver_signal(struct attempt *a, const struct job_signal *s, int64_t until_us)
+static void deliver_signal(struct attempt *a, const struct job_signal *s, bool is_warning,
+                           int64_t until_us)
 {
     auto_free pid_t *shells = mem_new(a->spec->task_count * sizeof *shells);
     struct signal_targets targets = { .tree = &a->tree,
                                       .execs = &a->execs,
                                       .shells = shells,
                                       .contained = a->spec->job.container.image,
+                                      .is_warning = is_warning,
                                       .workers = &a->workers,
                                       .until_us = until_us };
     for (size_t i = 0; i < a->spec->task_count; i++)
@@ -314,13 +316,13 @@ static void warn(struct attempt *a, int64_t until_us)
     a->warned = true;
     deliver_signal(
         a, &(struct job_signal){ .signal = w->signal, .to = w->to, .step = JOB_SIGNAL_NO_STEP },
-        until_us);
+        true, until_us);
 }
 
 void attempt_signal(struct attempt *a, const struct job_signal *s)
 {
     if (a->stage == STAGE_RUNNING)
-        deliver_signal(a, s, boot_us() + a->spec->kill_grace_us);
+        deliver_signal(a, s, false, boot_us() + a->spec->kill_grace_us);
 }
 
 void attempt_tick(struct attempt *a, int64_t now_us)

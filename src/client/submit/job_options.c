@@ -135,7 +135,7 @@ static const struct row table[] = {
       "to its GPUs, plus idle CPUs if the server allows)",
       CLEARABLE | FOR_SERVICES | EVERYDAY },
     { "signal", 0, "SIGNAL[@TIME]", OPT_SIGNAL, "signal",
-      "send SIGNAL to every process of the job TIME (default 60s) before its time limit; "
+      "send SIGNAL to the job TIME (default 60s) before its time limit; "
       "programs:SIGNAL skips shells, shell:SIGNAL goes only to the script's shell",
       CLEARABLE },
     { "output", 'o', "FILE", OPT_OUTPUT, "output",

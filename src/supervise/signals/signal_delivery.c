@@ -165,6 +165,7 @@ static void signal_step_by_id(const struct job_execs *v, int64_t number, int sig
 struct script {
     const struct signal_targets *targets;
     int signal;
+    enum signal_purpose purpose;
 };
 
 /* In a container the runtime starts the script's shell, so find it by its command line. */
@@ -210,15 +211,24 @@ static bool is_not_skipped_shell(void *user, pid_t pid)
 static void signal_chosen(struct script *s, tree_choose_fn chosen)
 {
     const struct signal_targets *p = s->targets;
-    struct worker_signal w = {
-        .signal = s->signal, .until_us = p->until_us, .chosen = chosen, .user = s
-    };
+    struct worker_signal w = { .signal = s->signal,
+                               .until_us = p->until_us,
+                               .purpose = s->purpose,
+                               .chosen = chosen,
+                               .user = s };
     worker_guard_signal(p->workers, p->tree, &w, clock_now().boot_us);
+}
+
+/* Without a prefix, `divvy signal` sends these to ask for a checkpoint, as a warning does. */
+static bool asks_to_save(const struct job_signal *s)
+{
+    return s->spares_shells && (s->signal == SIGUSR1 || s->signal == SIGUSR2);
 }
 
 void signal_deliver(const struct job_signal *s, const struct signal_targets *p)
 {
     struct script script = { .targets = p, .signal = s->signal };
+    script.purpose = p->is_warning || asks_to_save(s) ? SIGNAL_WARNS : SIGNAL_REQUESTED;
     if (s->step != JOB_SIGNAL_NO_STEP) {
         signal_step_by_id(p->execs, s->step, s->signal);
         return;

@@ -21,7 +21,8 @@ struct signal_targets {
     const struct job_execs *execs;
     const pid_t *shells; /* the first process of each task, which runs the script or command */
     size_t count;
-    bool contained; /* the job runs in a container */
+    bool contained;  /* the job runs in a container */
+    bool is_warning; /* the signal is that of --signal */
     struct worker_guard *workers;
     int64_t until_us; /* boot time until which the programs may handle the signal */
 };

@@ -12,29 +12,19 @@
 #include "supervise/signals/signal_delivery.h"
 
 #define POLL_US (CLOCK_SECOND / 10)
-#define IDLE_US (5 * CLOCK_SECOND)     /* after this, an idle program counts as waiting */
-#define JOINING_US (CLOCK_SECOND / 2)  /* the same, if it is blocked in wait(2) */
-#define HANDLER_US (10 * CLOCK_SECOND) /* the longest delay for a worker that has a handler */
-#define DRAIN_US CLOCK_SECOND          /* for a reader to empty its pipe and exit by itself */
-#define GRACE_DIVISOR 3                /* none of those exceeds this part of the grace period */
-#define IDLE_CPU_TICKS 10              /* a loop that polls its workers uses fewer */
+#define DRAIN_US CLOCK_SECOND /* for a reader to empty its pipe and exit by itself */
+#define GRACE_DIVISOR 3       /* a program's descendants get this part of its time */
 #define DEPTH_MAX 32
-
-struct activity {
-    uint64_t cpu_ticks, io_bytes;
-    int64_t since_us; /* 0: not measured yet */
-};
 
 struct recipient {
     struct jobdir_process process;
     pid_t parent;
-    bool forked;               /* it runs its parent's code */
-    bool loader;               /* a worker of a PyTorch DataLoader */
-    bool handles;              /* it has a handler for the signal, and is no such worker */
-    struct recipient *program; /* for which its signal is deferred; NULL: it was sent */
-    struct activity activity;  /* of a program */
-    int64_t checked_us;        /* when `waits` was determined */
-    bool waits;
+    bool loader;       /* a worker of a PyTorch DataLoader */
+    bool handles;      /* it has a handler for the signal, and is no such worker */
+    bool program;      /* it handles the signal, is no shell, and has not exited */
+    bool newcomer;     /* it started after the signal */
+    bool pending;      /* it is still to get the signal */
+    int64_t sent_us;   /* when it got the signal */
     uint64_t pipes[3]; /* the inode of each standard stream; 0: it is no pipe */
     int64_t needed_us; /* when a deferred reader last had a writer; 0: it is none */
 };
@@ -91,31 +81,6 @@ static void read_pipes(struct recipient *r)
     }
 }
 
-struct listing {
-    struct worker_guard *g;
-    const struct worker_signal *s;
-};
-
-static bool add_recipient(void *user, pid_t pid)
-{
-    const struct listing *l = user;
-    struct worker_guard *g = l->g;
-    struct proc_stat st;
-    if (l->s->chosen && !l->s->chosen(l->s->user, pid))
-        return false;
-    auto_free char *status = signal_target_read_status(pid);
-    if (!status || !proc_stat_of(pid, &st))
-        return true; /* nothing is known about it, so it gets the signal now */
-    struct recipient r = { .process = { pid, st.start_ticks }, .parent = st.parent };
-    r.forked = st.forked_only || is_multiprocessing_child(pid);
-    r.loader = r.forked && is_loader(st.name, status);
-    r.handles = !r.loader && signal_is_caught(status, g->signal);
-    read_pipes(&r);
-    ARRAY_ROOM(g->all, g->alloc, g->count + 1);
-    g->all[g->count++] = r;
-    return false;
-}
-
 static int compare_pids(const void *a, const void *b)
 {
     const struct recipient *x = a, *y = b;
@@ -125,23 +90,50 @@ static int compare_pids(const void *a, const void *b)
 static struct recipient *find(const struct worker_guard *g, pid_t pid)
 {
     struct recipient key = { .process.pid = pid };
-    return bsearch(&key, g->all, g->count, sizeof key, compare_pids);
+    return g->count ? bsearch(&key, g->all, g->count, sizeof key, compare_pids) : NULL;
 }
 
-/* Commands that a worker runs, such as a video decoder, belong to it unless they have a handler. */
-static struct recipient *program_of(const struct worker_guard *g, const struct recipient *r)
+struct listing {
+    struct worker_guard *g;
+    size_t added; /* they follow the sorted recipients */
+    bool is_repeated;
+};
+
+static struct recipient *find_or_add(struct listing *l, pid_t pid, const struct proc_stat *st)
 {
-    if (r->handles && !r->forked)
-        return NULL;
-    for (int depth = 0; depth < DEPTH_MAX; depth++) {
-        struct recipient *parent = find(g, r->parent);
-        if (!parent)
-            return NULL;
-        if (parent->handles)
-            return r->forked && !signal_target_is_shell(parent->process.pid) ? parent : NULL;
-        r = parent;
+    struct worker_guard *g = l->g;
+    struct recipient *r = find(g, pid);
+    if (r && r->process.start_ticks == st->start_ticks)
+        return r;
+    if (!r) {
+        ARRAY_ROOM(g->all, g->alloc, g->count + l->added + 1);
+        r = &g->all[g->count + l->added++];
     }
-    return NULL;
+    *r = (struct recipient){ .process = { pid, st->start_ticks },
+                             .parent = st->parent,
+                             .newcomer = l->is_repeated,
+                             .pending = true };
+    return r;
+}
+
+static bool note_recipient(void *user, pid_t pid)
+{
+    struct listing *l = user;
+    const struct worker_signal *s = &l->g->request;
+    struct proc_stat st;
+    if (s->chosen && !s->chosen(s->user, pid))
+        return false;
+    auto_free char *status = signal_target_read_status(pid);
+    if (!status || !proc_stat_of(pid, &st))
+        return !l->is_repeated; /* nothing is known about it, so it gets the signal at once */
+    struct recipient *r = find_or_add(l, pid, &st);
+    if (!r->pending)
+        return false;
+    r->loader = (st.forked_only || is_multiprocessing_child(pid)) && is_loader(st.name, status);
+    r->handles = !r->loader && signal_is_caught(status, s->signal);
+    r->program = r->handles && !signal_target_is_shell(pid);
+    read_pipes(r);
+    return false;
 }
 
 /* True for a program with a handler, and for a process that such a program needs. */
@@ -168,13 +160,13 @@ static bool is_fed(const struct worker_guard *g, const struct recipient *reader)
 }
 
 /* Returns true if it found any, since those can have readers of their own. */
-static bool find_readers(const struct worker_guard *g)
+static bool find_readers(const struct worker_guard *g, int64_t now_us)
 {
     bool found = false;
     for (struct recipient *r = g->all; r < g->all + g->count; r++) {
-        if (outlives_signal(r) || r->program || !is_fed(g, r))
+        if (outlives_signal(r) || !r->pending || !is_fed(g, r))
             continue;
-        r->needed_us = g->sent_us;
+        r->needed_us = now_us;
         found = true;
     }
     return found;
@@ -186,37 +178,39 @@ static void hold_outputs(struct worker_guard *g)
         for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++)
             if (r->pipes[fd] && outlives_signal(r))
                 held_pipes_add(&g->outputs, r->process.pid, fd, r->pipes[fd]);
-    if (g->outputs.count)
-        g->poll_us = g->sent_us + POLL_US;
 }
 
-void worker_guard_signal(struct worker_guard *g, const struct tree *t,
-                         const struct worker_signal *s, int64_t now_us)
+static void list_recipients(struct worker_guard *g, bool is_repeated, int64_t now_us)
 {
-    if (!is_deferrable(s->signal)) {
-        tree_signal_some(t, s->signal, s->chosen, s->user);
-        return;
-    }
-    worker_guard_done(g);
-    *g = (struct worker_guard){
-        .signal = s->signal, .ends_job = s->ends_job, .sent_us = now_us, .until_us = s->until_us
-    };
-    tree_signal_some(t, s->signal, add_recipient, &(struct listing){ g, s });
+    struct listing l = { .g = g, .is_repeated = is_repeated };
+    tree_signal_some(g->tree, g->request.signal, note_recipient, &l);
+    g->count += l.added;
     if (!g->count)
         return;
     qsort(g->all, g->count, sizeof *g->all, compare_pids);
-    for (struct recipient *r = g->all; r < g->all + g->count; r++)
-        if (s->ends_job || !r->handles)
-            r->program = program_of(g, r);
-    while (find_readers(g))
+    while (find_readers(g, now_us))
         continue;
-    if (s->ends_job)
+    if (g->request.purpose == SIGNAL_ENDS_JOB)
         hold_outputs(g);
-    for (const struct recipient *r = g->all; r < g->all + g->count; r++)
-        if (r->program || r->needed_us)
-            g->poll_us = now_us + POLL_US;
-        else
-            (void)kill(r->process.pid, s->signal); /* it may have exited */
+}
+
+static bool has_program(const struct worker_guard *g)
+{
+    for (size_t i = 0; i < g->count; i++)
+        if (g->all[i].program)
+            return true;
+    return false;
+}
+
+/* If the job goes on, it still needs its readers, and after a warning its launchers too. */
+static void spare_needed_processes(struct worker_guard *g)
+{
+    bool only_handlers = g->request.purpose == SIGNAL_WARNS && has_program(g);
+    for (size_t i = 0; i < g->count; i++) {
+        struct recipient *r = &g->all[i];
+        if (r->needed_us || (only_handlers && !r->handles))
+            r->pending = false;
+    }
 }
 
 /* ---- releasing them ---- */
@@ -229,43 +223,17 @@ static bool has_exited(const struct recipient *r)
     return st.exiting || st.start_ticks != r->process.start_ticks;
 }
 
-static char *read_as_owner(pid_t pid, const char *name)
+/* Its PID may have been reused. A process whose main thread has exited still takes signals. */
+static bool is_same_process(const struct recipient *r)
 {
-    AUTO(proc_access) struct proc_access as_owner = proc_access_begin(pid);
-    return proc_read(pid, name, NULL);
-}
-
-/* The bytes that it has read and written, on pipes too; 0 if unknown. */
-static uint64_t io_bytes(pid_t pid)
-{
-    auto_free char *io = read_as_owner(pid, "io");
-    const char *in = io ? strstr(io, "rchar:") : NULL, *out = io ? strstr(io, "wchar:") : NULL;
-    if (!in || !out)
-        return 0;
-    return strtoull(in + strlen("rchar:"), NULL, 10) + strtoull(out + strlen("wchar:"), NULL, 10);
-}
-
-static bool was_busy(const struct activity *last, const struct proc_stat *st, uint64_t io)
-{
-    bool did_io = st->uninterruptible || io != last->io_bytes;
-    return did_io || st->cpu_ticks >= last->cpu_ticks + IDLE_CPU_TICKS;
-}
-
-/* Returns for how long the program has done no I/O and has used next to no CPU time. */
-static int64_t measure_idle_us(struct recipient *program, int64_t now_us)
-{
-    struct activity *last = &program->activity;
-    struct proc_stat st = { .cpu_ticks = last->cpu_ticks };
-    (void)proc_stat_of(program->process.pid, &st); /* its exit is noticed at the next poll */
-    uint64_t io = io_bytes(program->process.pid);
-    if (was_busy(last, &st, io) || !last->since_us)
-        *last = (struct activity){ st.cpu_ticks, io, now_us };
-    return now_us - last->since_us;
+    struct proc_stat st;
+    return proc_stat_of(r->process.pid, &st) && st.start_ticks == r->process.start_ticks;
 }
 
 static bool is_blocked_in_wait(pid_t pid)
 {
-    auto_free char *function = read_as_owner(pid, "wchan");
+    AUTO(proc_access) struct proc_access as_owner = proc_access_begin(pid);
+    auto_free char *function = proc_read(pid, "wchan", NULL);
     return function && text_starts(function, "do_wait");
 }
 
@@ -277,48 +245,46 @@ static bool is_joining(const struct worker_guard *g, pid_t pid)
     if (!children || !is_blocked_in_wait(pid))
         return false;
     char *next = children;
-    for (long child = strtol(next, &next, 10); child > 0; child = strtol(next, &next, 10))
-        if (!find(g, (pid_t)child))
+    for (long child = strtol(next, &next, 10); child > 0; child = strtol(next, &next, 10)) {
+        const struct recipient *r = find(g, (pid_t)child);
+        if (!r || r->newcomer)
             return false;
+    }
     return true;
 }
 
-static int64_t shortened_us(const struct worker_guard *g, int64_t delay_us)
+static int64_t last_chance_us(const struct worker_guard *g, int64_t sent_us)
 {
-    return MIN_OF(delay_us, (g->until_us - g->sent_us) / GRACE_DIVISOR);
+    return g->request.until_us - (g->request.until_us - sent_us) / GRACE_DIVISOR;
 }
 
-static bool is_waiting(const struct worker_guard *g, struct recipient *program, int64_t now_us)
+/* A program may forward nothing, or wait for its workers and save only after that. */
+static bool is_overdue(const struct worker_guard *g, const struct recipient *program,
+                       int64_t now_us)
 {
-    if (program->checked_us == now_us)
-        return program->waits;
-    int64_t idle_us = measure_idle_us(program, now_us);
-    program->checked_us = now_us;
-    program->waits = idle_us >= shortened_us(g, IDLE_US) ||
-                     (idle_us >= JOINING_US && is_joining(g, program->process.pid));
-    return program->waits;
-}
-
-/* A program may be waiting for its busy workers, and save only after that. SIGKILL is next. */
-static bool is_last_chance(const struct worker_guard *g, int64_t now_us)
-{
-    if (!g->ends_job || g->signal != SIGTERM)
+    if (g->request.signal != SIGTERM || program->pending)
         return false;
-    int64_t reserve_us = (g->until_us - g->sent_us) / GRACE_DIVISOR;
-    return now_us >= g->until_us - reserve_us;
+    return now_us >= last_chance_us(g, program->sent_us);
 }
 
-static bool is_due(const struct worker_guard *g, const struct recipient *worker, int64_t now_us)
+/* Launchers forward SIGTERM. Few forward the other signals, which every rank may need. */
+static bool expects_forwarding(const struct worker_signal *s)
 {
-    if (has_exited(worker->program))
-        return true;
-    if (worker->loader)
+    return s->signal == SIGTERM && s->purpose != SIGNAL_REQUESTED;
+}
+
+static bool is_left_to_program(const struct worker_guard *g, const struct recipient *r,
+                               int64_t now_us)
+{
+    if (r->handles && !expects_forwarding(&g->request))
         return false;
-    if (is_last_chance(g, now_us))
-        return true;
-    if (worker->handles && now_us - g->sent_us >= shortened_us(g, HANDLER_US))
-        return true;
-    return is_waiting(g, worker->program, now_us);
+    const struct recipient *above = find(g, r->parent);
+    for (int depth = 0; above && depth < DEPTH_MAX; depth++) {
+        if (above->program && (r->loader || !is_overdue(g, above, now_us)))
+            return true;
+        above = find(g, above->parent);
+    }
+    return false;
 }
 
 /* The command `wait` in a trap also waits for the reader in `exec > >(tee log)`. */
@@ -338,25 +304,62 @@ static bool is_reader_due(const struct worker_guard *g, struct recipient *reader
     return now_us - reader->needed_us >= DRAIN_US;
 }
 
+static bool is_due(const struct worker_guard *g, struct recipient *r, int64_t now_us)
+{
+    if (r->needed_us && !is_reader_due(g, r, now_us))
+        return false;
+    return !is_left_to_program(g, r, now_us);
+}
+
+static void signal_due_recipients(struct worker_guard *g, int64_t now_us)
+{
+    bool must_poll = g->outputs.count > 0;
+    for (size_t i = 0; i < g->count; i++) {
+        struct recipient *r = &g->all[i];
+        if (!r->pending)
+            continue;
+        if (!is_due(g, r, now_us)) {
+            must_poll = true;
+            continue;
+        }
+        r->pending = false;
+        r->sent_us = now_us;
+        r->needed_us = 0;
+        if (is_same_process(r))
+            (void)kill(r->process.pid, g->request.signal); /* it may have exited */
+    }
+    g->poll_us = must_poll ? now_us + POLL_US : g->relist_us;
+}
+
+void worker_guard_signal(struct worker_guard *g, const struct tree *t,
+                         const struct worker_signal *s, int64_t now_us)
+{
+    if (!is_deferrable(s->signal)) {
+        tree_signal_some(t, s->signal, s->chosen, s->user);
+        return;
+    }
+    worker_guard_done(g);
+    *g = (struct worker_guard){ .tree = t, .request = *s };
+    list_recipients(g, false, now_us);
+    if (s->purpose != SIGNAL_ENDS_JOB)
+        spare_needed_processes(g);
+    else if (s->signal == SIGTERM)
+        g->relist_us = last_chance_us(g, now_us);
+    signal_due_recipients(g, now_us);
+}
+
 void worker_guard_poll(struct worker_guard *g, int64_t now_us)
 {
     g->poll_us = 0;
-    if (now_us >= g->until_us)
+    if (now_us >= g->request.until_us)
         return;
     held_pipes_poll(&g->outputs);
-    if (g->outputs.count)
-        g->poll_us = now_us + POLL_US;
-    for (struct recipient *r = g->all; r < g->all + g->count; r++) {
-        bool reader = r->needed_us && g->ends_job; /* otherwise the script may need it later */
-        if (!r->program && !reader)
-            continue;
-        if (reader ? !is_reader_due(g, r, now_us) : !is_due(g, r, now_us)) {
-            g->poll_us = now_us + POLL_US;
-            continue;
-        }
-        r->program = NULL;
-        r->needed_us = 0;
-        if (!has_exited(r)) /* its PID may have been reused */
-            (void)kill(r->process.pid, g->signal);
+    if (g->relist_us && now_us >= g->relist_us) {
+        g->relist_us = 0;
+        list_recipients(g, true, now_us);
     }
+    for (size_t i = 0; i < g->count; i++)
+        if (g->all[i].program && has_exited(&g->all[i]))
+            g->all[i].program = false;
+    signal_due_recipients(g, now_us);
 }

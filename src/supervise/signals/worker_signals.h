@@ -1,17 +1,14 @@
 /*
- * worker_signals.h - lets a program use its worker processes while it handles a signal.
+ * worker_signals.h - signals a program once, and lets it use its other processes while it saves.
  *
- * A training program that catches SIGTERM finishes its step before it saves. If its data loader's
- * workers died of the same signal, it would fail first. The signal is therefore deferred for a
- * worker: a process that a program with a handler has forked without exec, or has started through
- * Python's multiprocessing. A shell has no workers. A worker gets the signal:
+ * A program, here, is a process that handles the signal and is no shell. It would fail if its
+ * workers died before it has saved. If it forwards SIGTERM, as launchers do, a second one would
+ * interrupt its children's checkpoint. SIGTERM is therefore deferred for a program's descendants
+ * until it has exited, or a third of its time is left; the same then applies among them. The
+ * workers of a PyTorch DataLoader, whose handler just exits, always wait for the exit. Processes
+ * that start during a job's grace period join the recipients when a third of that is left.
  *
- *  - when its program has exited;
- *  - when its program is idle, since it may be waiting for the worker to exit;
- *  - after a short delay, if it has a handler of its own, since it may have work to save;
- *  - when a third of the time between SIGTERM and SIGKILL is left.
- *
- * Only the first applies to the workers of a PyTorch DataLoader, whose handler just exits.
+ * Any other signal reaches all handlers at once, and a program's other descendants at its exit.
  *
  * A program would also fail at its next line of output if `tee` died. The signal is therefore
  * deferred for a reader too: a process without a handler whose input is a pipe from the output of
@@ -27,22 +24,28 @@
 #include "supervise/process_tree.h"
 #include "supervise/signals/held_pipes.h"
 
+enum signal_purpose {
+    SIGNAL_REQUESTED, /* even SIGTERM reaches all handlers at once */
+    SIGNAL_WARNS,     /* if there is a program, no process without a handler gets it */
+    SIGNAL_ENDS_JOB,
+};
+
 struct worker_signal {
     int signal;
     int64_t until_us; /* boot time until which the program may handle it; later it is dropped */
-    bool ends_job;    /* otherwise, workers that have a handler get it at once */
+    enum signal_purpose purpose;
     tree_choose_fn chosen; /* the recipients; NULL: every process */
-    void *user;
+    void *user;            /* with SIGNAL_ENDS_JOB, it and the tree must outlive the polls */
 };
 
 struct worker_guard {
     struct recipient *all; /* of the last signal */
     size_t count, alloc;
     struct held_pipes outputs;
-    int signal;
-    bool ends_job;
-    int64_t sent_us, until_us;
-    int64_t poll_us; /* time of the next worker_guard_poll; 0: none is needed */
+    const struct tree *tree;
+    struct worker_signal request;
+    int64_t relist_us; /* when to look for new processes; 0: never */
+    int64_t poll_us;   /* time of the next worker_guard_poll; 0: none is needed */
 };
 
 void worker_guard_done(struct worker_guard *g);

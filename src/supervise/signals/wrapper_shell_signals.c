@@ -97,6 +97,12 @@ static bool is_free(void *user, pid_t pid)
     return !is_held(w->k, pid) && receives_signal(user, pid);
 }
 
+static bool is_recipient(void *user, pid_t pid)
+{
+    struct shell_guard *k = user;
+    return is_free(&(struct walk){ .k = k, .inside = k->runtime_skipped }, pid);
+}
+
 /* Ignores zombies, which remain as long as their parent shell is stopped. */
 static bool note_others(void *user, pid_t pid)
 {
@@ -109,9 +115,11 @@ void shell_guard_signal(struct shell_guard *k, const struct tree *t, int sig, in
                         int64_t until_us)
 {
     struct walk w = { .k = k, .sig = sig };
-    struct worker_signal s = {
-        .signal = sig, .until_us = until_us, .ends_job = true, .chosen = is_free, .user = &w
-    };
+    struct worker_signal s = { .signal = sig,
+                               .until_us = until_us,
+                               .purpose = SIGNAL_ENDS_JOB,
+                               .chosen = is_recipient,
+                               .user = k };
     if (k->contained)
         tree_signal_some(t, 0, detect_container, &w);
     if (w.inside)

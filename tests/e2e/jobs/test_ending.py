@@ -212,10 +212,12 @@ def test_a_shutdown_does_not_wait_for_that_notice(attempt):  # noqa: F811
 
 
 def test_the_signal_before_the_limit_leaves_the_time_until_it(job):
-    job.begin(job={"limit_us": 7200 * SECOND, "signal": "USR1", "signal_before_us": 3600 * SECOND})
+    script = WRAPPED.format(python=sys.executable, how="").replace(">>log", ">>shells") + "wait\n"
+    job.begin(job={"script": script, "limit_us": 7200 * SECOND, "signal": "USR1", "signal_before_us": 3600 * SECOND})
     job.up()
     job.limit(3600 * SECOND)
-    assert saves(job, "SIGUSR1") == ("signaled", signal.SIGUSR1)
+    assert saves(job, "SIGUSR1") == ("exited", 0)
+    assert sorted(job.output("shells").splitlines()) == ["one goes on", "two goes on"]
 
 
 @pytest.mark.parametrize("pty", [False])

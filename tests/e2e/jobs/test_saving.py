@@ -1,4 +1,4 @@
-"""A program that is stopped can use its workers until it has saved, and no other program ends later for it."""
+"""A program that is stopped gets one signal, and can use its workers and launchers until it has saved."""
 import pathlib
 import shutil
 import signal
@@ -156,7 +156,7 @@ for child in children:
 
 
 @pytest.mark.parametrize("handler, meanwhile, grace_s", [
-    ("none", "joins", 3600), pytest.param("handles", "joins", 3600, marks=pytest.mark.slow),
+    ("none", "joins", 3600), pytest.param("handles", "joins", 6, marks=pytest.mark.slow),
     pytest.param("handles", "polls", 6, marks=pytest.mark.slow), pytest.param("handles", "works", 6, marks=pytest.mark.slow)])
 def test_children_that_save_for_themselves_still_can(attempt, handler, meanwhile, grace_s):  # noqa: F811
     attempt.write(sys.executable, "-c", PARENT, handler, meanwhile, kill_grace_us=grace_s * SECOND).start()
@@ -169,7 +169,7 @@ def test_children_that_save_for_themselves_still_can(attempt, handler, meanwhile
 @pytest.mark.slow
 def test_a_parent_that_waits_for_plain_workers_needs_no_sigkill(attempt):  # noqa: F811
     code = PARENT.replace("signal.SIGTERM, save", "signal.SIGTERM, signal.SIG_DFL") + "print(children[0].exitcode)"
-    attempt.write(sys.executable, "-c", code, "handles", "joins", kill_grace_us=HOUR).start()
+    attempt.write(sys.executable, "-c", code, "handles", "joins", kill_grace_us=9 * SECOND).start()
     attempt.says("up\nup\n")
     attempt.stop()
     attempt.finish()
@@ -206,6 +206,100 @@ def test_a_program_that_waits_for_busy_workers_can_save_afterwards(attempt):  # 
     attempt.stop()
     attempt.finish()
     assert "saved\n" in attempt.output()
+
+
+# ---- launchers ----
+
+# As in Lightning, rank 0 starts rank 1 and forwards SIGTERM. Rank 1 writes down who has signalled it.
+TWO_RANKS = """
+import os, signal, sys, time
+signal.signal(signal.SIGTERM, lambda *_: None)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+child = 0 if sys.argv[1] == "rank 1" else os.fork()
+if child:
+    signal.sigwait([signal.SIGTERM])
+    time.sleep(0.2)
+    os.kill(child, signal.SIGTERM)
+    os.wait()
+elif sys.argv[1] == "exec":
+    os.execv(sys.executable, [sys.executable, __file__, "rank 1"])
+else:
+    print("up", flush=True)
+    got = [signal.sigwaitinfo([signal.SIGTERM]), signal.sigtimedwait([signal.SIGTERM], 1)]
+    open("senders", "w").write(", ".join("rank 0" if one.si_pid == os.getppid() else "Divvy" for one in got if one))
+"""
+
+
+def warning(name, whom="all"):
+    return {"limit_us": 2 * HOUR, "signal": name, "signal_before_us": HOUR, "signal_to": whom}
+
+
+@pytest.mark.parametrize("start, way", [("exec", "cancel"), pytest.param("fork", "cancel", marks=pytest.mark.slow),
+                                        pytest.param("exec", "warning", marks=pytest.mark.slow)])
+def test_a_forwarded_sigterm_is_the_only_one(attempt, start, way):  # noqa: F811
+    (attempt.work / "train.py").write_text(TWO_RANKS)
+    attempt.write("sh", "-c", f'"$0" train.py {start}; exit', sys.executable, kill_grace_us=HOUR, job=warning("TERM")).start()
+    attempt.says("up")
+    if way == "cancel":
+        attempt.stop()
+    else:
+        attempt.limit(HOUR)
+    attempt.finish()
+    assert attempt.output("senders") == "rank 0"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("handler, grace_us", [("os._exit(0)", HOUR), ("None", 18 * SECOND)], ids=["exits", "stays"])
+def test_a_trainer_keeps_its_workers_below_a_launcher_that_forwards_nothing(attempt, handler, grace_us):  # noqa: F811
+    shutil.copy(TRAINER, attempt.work / "train.py")
+    code = f"import os, signal, subprocess, sys; signal.signal(signal.SIGTERM, lambda *_: {handler}); subprocess.run(sys.argv[1:])"
+    attempt.write(sys.executable, "-c", code, sys.executable, "train.py", "fork", "SIGTERM", kill_grace_us=grace_us).start()
+    attempt.says("training")
+    attempt.stop()
+    attempt.finish()
+    assert attempt.output("checkpoint") == "saved", attempt.output()
+
+
+@pytest.mark.slow
+def test_a_process_that_starts_during_the_grace_period_gets_sigterm(attempt):  # noqa: F811
+    attempt.write("sh", "-c", "trap 'sleep 1000; echo $? >status; exit' TERM; echo up; while :; do sleep 0.02; done",
+                  kill_grace_us=9 * SECOND).start()
+    attempt.says("up")
+    attempt.stop()
+    attempt.finish()
+    assert int(attempt.output("status")) == 128 + signal.SIGTERM
+
+
+# Like `conda run`, it has no handler and captures the output.
+LAUNCHER = "import subprocess, sys; open('log', 'wb').write(subprocess.check_output(sys.argv[1:]))"
+SAVES_AT_USR1 = """
+import signal, sys
+signal.signal(signal.SIGUSR1, lambda *_: None)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+print("up", file=sys.stderr, flush=True)
+signal.sigwait([signal.SIGUSR1])
+print("saved")
+"""
+LAUNCHED = ["sh", "-c", '"$0" -c "$1" "$0" -c "$2" && touch next', sys.executable, LAUNCHER, SAVES_AT_USR1]
+
+
+@pytest.mark.parametrize("whom", ["all", pytest.param("programs", marks=pytest.mark.slow)])
+def test_the_warning_kills_no_launcher(attempt, whom):  # noqa: F811
+    attempt.write(*LAUNCHED, kill_grace_us=HOUR, job=warning("USR1", whom)).start()
+    attempt.says("up")
+    attempt.limit(HOUR)
+    assert attempt.finish()["kind"] == "exited"
+    assert attempt.output("log") == "saved\n" and (attempt.work / "next").exists()
+
+
+@pytest.mark.slow
+def test_a_request_for_a_checkpoint_kills_no_launcher(divvy, box):
+    out = box.folder / "out"
+    job = divvy.submit("-o", out, "--", *LAUNCHED, cwd=box.folder)
+    until(lambda: out.exists() and "up" in out.read_text(), "it trains")
+    divvy.run("signal", "USR1", job)
+    assert divvy.wait(job)["state"] == "completed"
+    assert (box.folder / "log").read_text() == "saved\n"
 
 
 # ---- readers of its output ----

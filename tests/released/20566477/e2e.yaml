@@ -1,6 +1,12 @@
 # Why the end-to-end tests of 20566477 fail on the current build. ../old_suite.py describes the format.
 
 - class: corrected
+  cause: The warning of --signal killed the shells and launchers above a program that handles it. They now go on.
+  replace:
+    - [test_ending, 'job.begin(job={"limit_us": 7200', 'job.begin(job={"script": WRAPPED.format(python=sys.executable, how="").replace(">>log", "") + "wait", "limit_us": 7200']
+    - [test_ending, '"SIGUSR1") == ("signaled", signal.SIGUSR1)', '"SIGUSR1") == ("exited", 0)']
+
+- class: corrected
   cause: With --gpu-mem auto, the last task starts second and is measured too, and a shortage of memory ends the sharing.
   replace:
     - [test_gpu_mem_auto, '    return box.divvy.wait_state(job, "completed")', '    done = box.divvy.wait_state(job, "completed"); array = done.get("array") or {}; array.get("index") == 0 and complete(box, job + int(array["all"][2:])); return done']
@@ -21,6 +27,14 @@
     - [test_auto_limits, '["2G"] * 4', '["2G"] * 5']
     - [test_sweeps, 'divvy.wait_state(job + 1, "running")', 'divvy.wait_state(job + 19, "running")']
     - [test_sweeps, 'lr=0.1 seed=2" in drawn', 'lr=0.1 seed=1" in drawn']
+
+- class: corrected
+  cause: >-
+    The children of a waiting program got SIGTERM early, and so twice if it had forwarded the signal. They now get it
+    after two thirds of the grace period, which is an hour in these tests.
+  replace:
+    - [test_saving, '"handles", "joins", 3600', '"handles", "joins", 6']
+    - [test_saving, '"joins", kill_grace_us=HOUR', '"joins", kill_grace_us=9 * SECOND']
 
 - class: corrected
   cause: Divvy's advice changed the output of jobs that completed. It is now in the job's notes.

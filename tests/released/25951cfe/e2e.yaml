@@ -1,6 +1,12 @@
 # Why the end-to-end tests of 25951cfe fail on the current build. ../old_suite.py describes the format.
 
 - class: corrected
+  cause: The warning of --signal killed the shells and launchers above a program that handles it. They now go on.
+  replace:
+    - [test_ending, 'job.begin(job={"limit_us": 7200', 'job.begin(job={"script": WRAPPED.format(python=sys.executable, how="").replace(">>log", "") + "wait", "limit_us": 7200']
+    - [test_ending, '"SIGUSR1") == ("signaled", signal.SIGUSR1)', '"SIGUSR1") == ("exited", 0)']
+
+- class: corrected
   cause: The output files of a Slurm script are relative to its --chdir, as in Slurm.
   replace:
     - [test_srun, '"#SBATCH --chdir=/tmp', 'f"#SBATCH --chdir=/tmp -o {box.folder}/%x-%j.out -e {box.folder}/%x-%j.err']

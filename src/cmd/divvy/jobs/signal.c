@@ -10,7 +10,8 @@ struct signal_call {
 
 static const char doc[] =
     "Sends a signal to running jobs, such as USR1 to request a checkpoint.\vEvery process of the "
-    "job receives it, except shells that do not trap it. To choose the recipients, write "
+    "job receives it, except shells that do not trap it. If a program handles USR1 or USR2, only "
+    "processes with a handler receive that signal. To choose the recipients, write "
     "programs:USR1 (not the script's shell), shell:USR1 (only that shell) or all:USR1. Write array "
     "tasks as 41_7 or 41_[3-9]; 41 means all running tasks of the array.";
 
