@@ -18,6 +18,11 @@ def python_packages():
 
 
 @pytest.fixture(scope="session")
+def cpu_training():
+    return installation("cpu-training")
+
+
+@pytest.fixture(scope="session")
 def old_pytorch():
     return installation("old-pytorch")
 
