@@ -68,7 +68,7 @@ static bool is_available(const void *function)
     HOOK(int, name, parameters)                                                                    \
     {                                                                                              \
         char copy[PATH_MAX];                                                                       \
-        bool is_only_copy = version_is_only_copy(at, path);                                        \
+        bool is_only_copy = version_is_only_copy(at, path, USE_NAME);                              \
         if (!CHOOSE_AT(at, path, USE_REMOVE))                                                      \
             return -1;                                                                             \
         return is_only_copy ? 0 : NEXT(name) arguments;                                            \

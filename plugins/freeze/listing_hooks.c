@@ -1,7 +1,7 @@
 /*
  * Directory listings. They omit the project's snapshots, so that a job that searches, copies or cleans
  * its project gets what it gets in a shell. For a program that reads copies, a listing ends with the
- * frozen files that the user has removed, as by git checkout; Python finds modules that way.
+ * frozen scripts that the user has removed, as by git checkout; Python finds modules that way.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -50,7 +50,7 @@ static struct dirent *next_removed(DIR *listing, struct dirent *(*read_fn)(DIR *
     for (struct dirent *entry; *slot && (entry = read_fn(*slot));) {
         if (direct_exists(dirfd(listing), entry->d_name))
             continue;
-        if (version_is_only_copy(dirfd(listing), entry->d_name))
+        if (version_is_only_copy(dirfd(listing), entry->d_name, USE_LISTING))
             return entry;
     }
     return NULL;

@@ -95,6 +95,8 @@ static bool needs_copy(const struct freeze_entry *entry, enum state state, unsig
     /* If a removed checkpoint seemed to exist, a job that keeps the last two would delete a real one. */
     if (entry->kind == FREEZE_DIRECTORY && !entry->is_package)
         return false;
+    if (entry->kind == FREEZE_SETTINGS && use & USE_LISTING)
+        return false;
     if (!(use & USE_READ))
         return use & USE_STATUS ? state != UNCHANGED : state == MISSING;
     /* Through a descriptor of the snapshot's directory, a program could write to the snapshot. */
@@ -143,7 +145,7 @@ static bool is_link(int at, const char *path)
     return readlinkat(at, path, &first, 1) > 0;
 }
 
-/* Reading a data set costs no further system call. */
+/* Resolving a path takes a system call for each component, so most files are ruled out first. */
 static bool may_have_entry(int at, const char *path, unsigned use)
 {
     if (!path || !path[0])
@@ -152,7 +154,7 @@ static bool may_have_entry(int at, const char *path, unsigned use)
         return false;
     if (frozen_has_name(freeze_last_component(path)))
         return true;
-    return use == USE_WRITE && is_link(at, path);
+    return !(use & USE_NOFOLLOW) && is_link(at, path);
 }
 
 bool version_choose(int at, const char **path, unsigned use, char copy[PATH_MAX])
@@ -166,8 +168,8 @@ bool version_choose(int at, const char **path, unsigned use, char copy[PATH_MAX]
     return true;
 }
 
-bool version_is_only_copy(int at, const char *path)
+bool version_is_only_copy(int at, const char *path, unsigned use)
 {
     char copy[PATH_MAX];
-    return version_choose(at, &path, USE_NAME | USE_NOFOLLOW, copy) && path == copy;
+    return version_choose(at, &path, use | USE_NAME | USE_NOFOLLOW, copy) && path == copy;
 }

@@ -26,6 +26,7 @@ enum {
     USE_READ = 1 << 2,   /* likewise, and for the script that the process runs */
     USE_WRITE = 1 << 3,
     USE_NOFOLLOW = 1 << 4, /* with one of the above: a link in the last component is not followed */
+    USE_LISTING = 1 << 7,  /* with USE_NAME: for a directory listing, which adds only code */
     USE_REPLACE = USE_WRITE | USE_NOFOLLOW,
     USE_REMOVE = USE_REPLACE | 1 << 5,
     USE_MOVE_AWAY = USE_REPLACE | 1 << 6,
@@ -37,7 +38,7 @@ enum {
  */
 bool version_choose(int at, const char **path, unsigned use, char copy[PATH_MAX]);
 
-/* True if this process sees the path, although the user has removed it since the submission. */
-bool version_is_only_copy(int at, const char *path);
+/* True if this process sees the path, although the user has removed it since the submission. `use` is USE_NAME or USE_LISTING. */
+bool version_is_only_copy(int at, const char *path, unsigned use);
 
 #endif

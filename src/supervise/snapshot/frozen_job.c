@@ -46,9 +46,9 @@ static const struct {
                                JOB_NOTE_ADVICE },
     [FOUND_WRITTEN] = { "the job wrote or removed these files, so they are no longer frozen",
                         JOB_NOTE_DETAIL },
-    [FOUND_UNREAD_FROZEN] = { "these files changed after the submission, and the job did not read "
-                              "their submitted version",
-                              JOB_NOTE_DETAIL },
+    [FOUND_UNREAD_FROZEN] = { "these frozen files were changed or removed after the submission, "
+                              "and the job did not open their copies after that",
+                              JOB_NOTE_ADVICE },
     [FOUND_NOT_FROZEN] = { "these files are new or changed since the submission, and are not "
                            "frozen",
                            JOB_NOTE_DETAIL },

@@ -14,6 +14,7 @@ READS = {
     "cd conf; cat ../a.yaml": "submitted",
     'ln -s "$PWD" ../alias; cat ../alias/a.yaml': "submitted",
     "cat link.yaml; rm link.yaml": "submitted",
+    "ln -s a.yaml later; cat later": "submitted",
     "env -i /bin/cat a.yaml": "submitted",
     "LD_PRELOAD=libm.so.6 bash -c 'grep -q libm /proc/$$/maps && cat a.yaml'": "submitted",
     """python3 -c 'import os; os.environ.clear(); os.system("cat a.yaml")'""": "submitted",
@@ -108,12 +109,12 @@ def test_an_edit_with_the_same_size_and_time_is_frozen_and_kept(project):
 
 
 def test_removed_files_are_still_listed_and_imported(project):
-    project.commit({"net/__init__.py": "", "net/deep/layer.py": "print('layer')", "conf/a.yaml": "", "conf/b.yaml": "",
+    project.commit({"net/__init__.py": "", "net/deep/layer.py": "print('layer')", "conf/a.py": "", "conf/b.yaml": "b\n",
                     "train.py": "import net.deep.layer, os, shutil\nprint(*sorted(os.listdir('conf')))\n"
                                 "shutil.rmtree('conf')\nprint(os.path.exists('conf'))\n"})
-    job = project.hold_script("echo conf/*; python3 train.py")
-    project.shell("git rm -rq net conf/a.yaml train.py")
-    assert project.finish(job) == "conf/a.yaml conf/b.yaml\nlayer\na.yaml b.yaml\nFalse\n"
+    job = project.hold_script("echo conf/*; cat conf/b.yaml; python3 train.py")
+    project.shell("git rm -rq net conf train.py; mkdir conf")
+    assert project.finish(job) == "conf/a.py\nb\nlayer\na.py\nFalse\n"
     assert not (project.path / "train.py").exists()
 
 
@@ -125,6 +126,14 @@ def test_renaming_a_checkpoint_does_not_make_a_rotation_delete_another(project, 
     job = project.hold_script("python3 rotate.py; echo runs/*; [ ! -e runs/2 ]; mkdir -p runs/2/logs")
     project.shell("mv runs/2 runs/2-best")
     assert project.finish(job) == "runs/1 runs/2-best\n" and project.read("runs/1/model.pt") == "saved"
+
+
+def test_a_removed_checkpoint_is_not_counted_by_its_settings(project):
+    project.commit(dict.fromkeys(("1.yaml", "1.pt", "2.yaml", "2.pt"), "saved"))
+    job = project.hold_script('all=(*.yaml); for old in "${all[@]::${#all[@]}-1}"; do rm "${old%yaml}pt"; done')
+    project.shell("rm 2.*")
+    project.finish(job)
+    assert project.read("1.pt") == "saved" and "2.yaml" in project.advice(job)
 
 
 def test_searches_find_what_they_find_in_a_shell(project):

@@ -48,8 +48,7 @@ enum freeze_fact {
 };
 
 struct freeze_entry {
-    uint64_t
-        name_hash; /* of the last component, which rules out most paths without a system call */
+    uint64_t name_hash;              /* of the last component, which rules out most paths cheaply */
     uint64_t path_hash;              /* of the path below the project */
     int64_t size, mtime_ns;          /* at submission */
     uint8_t kind;                    /* enum freeze_kind */
