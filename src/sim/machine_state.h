@@ -83,6 +83,13 @@ enum sim_severity { SIM_SEVERITY_UNSTATED, SIM_SEVERITY_NONFATAL, SIM_SEVERITY_F
 /* The type of an NVSwitch error. NVML has no such event: it is in the kernel log only. */
 #define SIM_EVENT_SXID 0
 
+/* Optional behavior around the MIG mode; see sim/gpu_holders.h. */
+enum sim_mig_trait {
+    SIM_HOLDERS = 1 << 0,           /* programs hold the GPUs that they have opened */
+    SIM_HOLDERS_BLOCK_ALL = 1 << 1, /* also on models that change their mode without a reset */
+    SIM_EMPTY_MIG_FAILS = 1 << 2,   /* a GPU in MIG mode without instances makes cuInit fail */
+};
+
 /* The host around the GPUs; fixed when the machine is created. */
 struct sim_host {
     uint32_t first_minor;  /* GPUs with lower minors belong to other containers */
@@ -90,6 +97,8 @@ struct sim_host {
     uint32_t reserved_mib; /* replaces that of the GPU models; 0: it does not */
     bool drm;              /* the nvidia-drm module is loaded */
     bool wsl2;
+    uint8_t mig_traits;   /* enum sim_mig_trait, or-ed */
+    uint8_t mig_switch_s; /* the duration of a MIG mode change */
     enum sim_vgpu_role vgpu;
     bool no_iommu;           /* the IOMMU is disabled */
     bool no_sriov;           /* SR-IOV is disabled in the firmware */

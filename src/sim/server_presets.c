@@ -64,6 +64,7 @@ int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
     auto_free char *copy = text_dup(list);
     uint64_t minor = host->first_minor, context_mib = host->context_mib;
     uint64_t slice_mib = host->empty_slice_mib, reserved_mib = host->reserved_mib;
+    uint64_t switch_s = host->mig_switch_s;
     int rc = 0;
     for (char *rest = copy; rest && rc >= 0;) {
         const char *word = strsep(&rest, ",");
@@ -77,6 +78,15 @@ int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
             host->no_sriov = true;
         else if (text_same(word, "idle-load"))
             host->idle_load = true;
+        else if (text_same(word, "holders"))
+            host->mig_traits |= SIM_HOLDERS;
+        else if (text_same(word, "holders-block-all"))
+            host->mig_traits |= SIM_HOLDERS | SIM_HOLDERS_BLOCK_ALL;
+        else if (text_same(word, "empty-mig-fails"))
+            host->mig_traits |= SIM_EMPTY_MIG_FAILS;
+        else if (text_starts(word, "mig-switch:"))
+            rc = text_parse_u64(word + strlen("mig-switch:"), 0, UINT8_MAX, "mig-switch", &switch_s,
+                                e);
         else if (text_starts(word, "empty-slice:"))
             rc = text_parse_u64(word + strlen("empty-slice:"), 0, UINT8_MAX, "empty-slice",
                                 &slice_mib, e);
@@ -88,11 +98,14 @@ int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
         else if (text_starts(word, "context:"))
             rc = text_parse_u64(word + strlen("context:"), 1, 4096, "context", &context_mib, e);
         else
-            rc = err_set(e, -EINVAL,
-                         "--with: unknown feature '%.64s'; use drm, wsl2, no-iommu, no-sriov, "
-                         "idle-load, empty-slice:MIB, reserved:MIB, minor:N or context:MIB",
-                         word);
+            rc = err_set(
+                e, -EINVAL,
+                "--with: unknown feature '%.64s'; use drm, wsl2, no-iommu, no-sriov, "
+                "idle-load, holders, holders-block-all, empty-mig-fails, mig-switch:SECONDS, "
+                "empty-slice:MIB, reserved:MIB, minor:N or context:MIB",
+                word);
     }
+    host->mig_switch_s = (uint8_t)switch_s;
     host->empty_slice_mib = (uint8_t)slice_mib;
     host->reserved_mib = (uint32_t)reserved_mib;
     host->first_minor = (uint32_t)minor;

@@ -9,6 +9,7 @@
 #include "sim/kernel_log.h"
 #include "sim/driver_root_optional_files.h"
 #include "sim/driver_root.h"
+#include "sim/gpu_holders.h"
 #include "sim/vgpu/open_gpus.h"
 
 DEFINE_AUTO_PTR(struct machine, machine_close);
@@ -180,6 +181,9 @@ static int check_links(const struct sim_state *st, uint32_t named, struct err *e
 
 static int reset_one(struct machine *m, struct machine_edit *edit, uint32_t gpu, struct err *e)
 {
+    if (!sim_gpu_busy(m, gpu) && sim_holders_block(m, gpu, NULL))
+        return err_set(e, -EBUSY, "gpu%u is in use, so it cannot be reset; a program has it open",
+                       gpu);
     int rc = sim_gpu_reset(edit->state, gpu, sim_gpu_busy(m, gpu) || sim_root_drm_holds_gpus(m));
     if (rc == -EBUSY)
         return err_set(

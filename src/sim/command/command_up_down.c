@@ -232,6 +232,9 @@ static int read_host(struct up_request *o, const struct call *c, struct err *e)
     int rc = c->server ? sim_server_find(c->server, &o->server, e) : 0;
     if (o->server)
         o->host = o->server->host;
+    const char *usual = getenv("DIVVY_SIM_WITH");
+    if (rc >= 0 && usual && usual[0] && sim_host_parse(usual, &o->host, e) < 0)
+        return err_wrap(e, -EINVAL, "DIVVY_SIM_WITH");
     if (rc >= 0 && c->with)
         rc = sim_host_parse(c->with, &o->host, e);
     return rc >= 0 && c->vgpu ? read_vgpu_role(o, c->vgpu, e) : rc;

@@ -24,3 +24,9 @@ bool open_gpus_lock_out(int fd, uint32_t gpu)
     struct flock byte = { .l_type = F_WRLCK, .l_start = gpu, .l_len = 1 };
     return fcntl(fd, F_OFD_SETLK, &byte) == 0 || (errno != EAGAIN && errno != EACCES);
 }
+
+bool open_gpus_has_others(int fd, uint32_t gpu)
+{
+    struct flock byte = { .l_type = F_WRLCK, .l_start = gpu, .l_len = 1 };
+    return fcntl(fd, F_OFD_GETLK, &byte) == 0 && byte.l_type != F_UNLCK;
+}

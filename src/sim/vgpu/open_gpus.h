@@ -15,6 +15,8 @@
 int open_gpus_begin(const char *dir, bool exclusive);
 /* Counts the caller as a client of the GPU. Waits while the GPU is being unbound. */
 void open_gpus_add(int fd, uint32_t gpu);
+/* True if the GPU is open through another descriptor than `fd`. */
+bool open_gpus_has_others(int fd, uint32_t gpu);
 /* Keeps clients off the GPU. False if it has one. */
 bool open_gpus_lock_out(int fd, uint32_t gpu);
 

@@ -17,6 +17,7 @@
 #include "sim/cgroup_memory_limits.h"
 #include "sim/mig_placement.h"
 #include "sim/driver_root.h"
+#include "sim/gpu_holders.h"
 
 #define DEFAULT_CONTEXT_MIB 128
 #define ATTRIBUTE_MAX 255 /* above those of CUDA 13 */
@@ -27,6 +28,7 @@ static struct {
     uint32_t cuda_version;
     size_t count;
     struct device *devices;
+    struct sim_holder holder; /* until the process exits */
 } cuda;
 
 uint32_t device_count(void)
@@ -171,6 +173,17 @@ static bool uvm_works(const char *root)
     return strstr(devices, line);
 }
 
+/* Users report this failure for programs that do not select their GPUs. */
+static bool fails_for_empty_gpu(const struct sim_state *st, const struct visible_machine *world)
+{
+    if (!(st->host.mig_traits & SIM_EMPTY_MIG_FAILS) || getenv("CUDA_VISIBLE_DEVICES"))
+        return false;
+    for (uint32_t i = 0; i < world->gpu_count; i++)
+        if (world->gpus[i].mig && world->gpus[i].part_count == 0)
+            return true;
+    return false;
+}
+
 static CUresult enumerate(const struct sim_state *st)
 {
     auto_free char *root = sim_root_path(library_machine());
@@ -185,7 +198,7 @@ static CUresult enumerate(const struct sim_state *st)
     size_t count =
         visible_devices(&world, getenv("CUDA_VISIBLE_DEVICES"), getenv("CUDA_DEVICE_ORDER"), found);
     count = add_seen_by_all(st, found, count);
-    if (count == 0)
+    if (count == 0 || fails_for_empty_gpu(st, &world))
         return CUDA_ERROR_NO_DEVICE;
     for (size_t i = 0; i < count; i++)
         if (st->gpus[found[i].ordinal].fabric != SIM_FABRIC_READY)
@@ -226,12 +239,22 @@ uint32_t entry_gpus(const struct entry_call *call)
     return gpus;
 }
 
+static void hold_visible_gpus(void)
+{
+    if (!(machine_host(library_machine()).mig_traits & SIM_HOLDERS))
+        return;
+    for (size_t i = 0; i < cuda.count; i++)
+        sim_holder_add(&cuda.holder, library_machine(), cuda.devices[i].place.ordinal);
+}
+
 CUDA(cuInit, unsigned int flags)
 {
     if (flags != 0)
         return CUDA_ERROR_INVALID_VALUE;
     CUresult rc = cuda.ready ? CUDA_SUCCESS : initialise();
     cuda.ready = rc == CUDA_SUCCESS;
+    if (cuda.ready)
+        hold_visible_gpus();
     library_unlock();
     for (uint32_t i = 0; rc == CUDA_SUCCESS && i < device_count(); i++) {
         struct sim_gpu gpu;

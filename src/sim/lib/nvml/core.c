@@ -8,13 +8,13 @@
 
 #include "base/cleanup.h"
 #include "sim/driver_root.h"
+#include "sim/gpu_holders.h"
 #include "sim/lib/nvml/device_permissions.h"
-#include "sim/vgpu/open_gpus.h"
 
 static pthread_mutex_t init_lock = PTHREAD_MUTEX_INITIALIZER;
 static unsigned int init_count;
 static struct machine *machine;
-static int attachment = -1;      /* while initialized: see sim/vgpu/open_gpus.h */
+static struct sim_holder holder; /* under init_lock */
 static uint32_t found_gpus;      /* by the first initialization; bit N is ordinal N */
 static char library_version[40]; /* fixed when the library first opens the machine */
 /* For SIM_FAULT_STALE_MIG: each GPU's last incarnation at nvmlInit or at this process's change. */
@@ -51,14 +51,13 @@ static nvmlReturn_t find_gpus(unsigned int flags)
  */
 static void start_gpus(unsigned int flags)
 {
-    attachment = open_gpus_begin(machine_dir(machine), false);
     for (uint32_t i = 0; !(flags & NVML_INIT_FLAG_NO_ATTACH) && i < machine_gpu_count(machine);
          i++) {
         struct sim_gpu c;
         machine_gpu(machine, i, &c);
         if (!core_has_gpu(machine, i) || !access_gpu(machine, c.minor))
             continue;
-        core_open_gpu(i);
+        sim_holder_add(&holder, machine, i);
         if (c.slow_start_ms && !c.persistence && !sim_gpu_busy(machine, i))
             machine_sleep(c.slow_start_ms);
     }
@@ -73,7 +72,18 @@ bool core_has_gpu(const struct machine *m, uint32_t ordinal)
 
 void core_open_gpu(uint32_t ordinal)
 {
-    open_gpus_add(attachment, ordinal);
+    (void)pthread_mutex_lock(&init_lock); /* a plain mutex: cannot fail */
+    if (init_count > 0)
+        sim_holder_add(&holder, machine, ordinal);
+    (void)pthread_mutex_unlock(&init_lock);
+}
+
+bool core_others_hold_gpu(uint32_t ordinal)
+{
+    (void)pthread_mutex_lock(&init_lock);
+    bool held = sim_holders_block(machine, ordinal, &holder);
+    (void)pthread_mutex_unlock(&init_lock);
+    return held;
 }
 
 nvmlReturn_t core_init(unsigned int flags)
@@ -104,8 +114,8 @@ nvmlReturn_t core_shutdown(void)
         rc = NVML_ERROR_UNINITIALIZED;
     else
         init_count--;
-    if (init_count == 0 && attachment >= 0)
-        (void)close(take_fd(attachment)); /* it only holds locks */
+    if (init_count == 0)
+        sim_holder_done(&holder);
     (void)pthread_mutex_unlock(&init_lock);
     return rc;
 }

@@ -51,6 +51,8 @@ nvmlReturn_t core_shutdown(void);
 bool core_has_gpu(const struct machine *m, uint32_t ordinal);
 /* Keeps the GPU open until the last shutdown. */
 void core_open_gpu(uint32_t ordinal);
+/* True if another program blocks a reset or a mode change (sim/gpu_holders.h). */
+bool core_others_hold_gpu(uint32_t ordinal);
 struct machine *core_machine(void);
 /* The loaded driver's name for a profile: "MIG 7g.80gb". */
 void core_profile_name(const char *name, char *ret, size_t size);

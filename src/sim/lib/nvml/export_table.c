@@ -93,11 +93,12 @@ static nvmlReturn_t slot_reset(uintptr_t count, const nvmlDevice_t *devices)
         struct view v;
         AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
         nvmlReturn_t rc = view_gpu(devices[i], &v);
+        bool held = rc == NVML_SUCCESS && core_others_hold_gpu(v.ordinal);
         if (rc == NVML_SUCCESS)
             rc = code_of(machine_edit_begin(v.machine, &edit, NULL));
         if (rc == NVML_SUCCESS)
             rc = code_of(sim_gpu_reset(edit.state, v.ordinal,
-                                       sim_gpu_busy(v.machine, v.ordinal) ||
+                                       held || sim_gpu_busy(v.machine, v.ordinal) ||
                                            sim_root_drm_holds_gpus(v.machine)));
         if (rc != NVML_SUCCESS)
             return rc;

@@ -29,11 +29,14 @@ NVML(nvmlDeviceSetMigMode, nvmlDevice_t device, unsigned int mode, nvmlReturn_t 
         return NVML_ERROR_INVALID_ARGUMENT;
     if (v.gpu_model->mig_enable == SIM_MIG_NONE || machine_vgpu_role(v.machine) == SIM_VGPU_GUEST)
         return NVML_ERROR_NOT_SUPPORTED;
+    if (v.gpu.mig_current != (mode == NVML_DEVICE_MIG_ENABLE))
+        machine_sleep(machine_host(v.machine).mig_switch_s * 1000u);
+    bool held = core_others_hold_gpu(v.ordinal);
     rc = code_of(machine_edit_begin(v.machine, &edit, NULL));
     if (rc != NVML_SUCCESS)
         return rc;
     bool busy =
-        sim_gpu_busy(v.machine, v.ordinal) ||
+        held || sim_gpu_busy(v.machine, v.ordinal) ||
         (v.gpu_model->mig_enable == SIM_MIG_GPU_RESET && sim_root_drm_holds_gpus(v.machine));
     *activation = code_of(sim_gpu_set_mig(edit.state, machine_gpu_models(v.machine), v.ordinal,
                                           mode == NVML_DEVICE_MIG_ENABLE, busy));
