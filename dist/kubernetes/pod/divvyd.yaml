@@ -40,6 +40,8 @@ spec:
               chroot "$DIVVY_DRIVER_ROOT" /sbin/modprobe nvidia-uvm
           # An MPS server may not create the module's device nodes.
           busybox cp -an "$DIVVY_DRIVER_ROOT"/dev/nvidia-uvm* /dev
+          # For a MIG mode change, NVML asks nvidia-persistenced at this path to release the GPU.
+          busybox ln -sn "$DIVVY_DRIVER_ROOT/run/nvidia-persistenced" /run/nvidia-persistenced
           # The container runtime executes the hook on the node.
           busybox cp /usr/libexec/divvy/divvy-cdi-hook /var/lib/divvy/.divvy-cdi-hook &&
               busybox mv /var/lib/divvy/.divvy-cdi-hook /var/lib/divvy/divvy-cdi-hook
