@@ -691,6 +691,26 @@ paths:
           description: The change is committed
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
+  /v1/driver/release:
+    post:
+      operationId: releaseDriver
+      summary: Stop monitoring briefly, so that the caller can change a MIG mode (operators)
+      description: |
+        divvyd closes the GPUs for at most a minute. Jobs keep running. The status is 409 until the
+        GPUs are closed, so repeat the request.
+      responses:
+        "200":
+          description: The GPUs are closed
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: reopenDriver
+      summary: Resume monitoring (operators)
+      responses:
+        "200":
+          description: Monitoring resumes
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        default: {$ref: "#/components/responses/Error"}
   /v1/benchmarks:
     get:
       operationId: listBenchmarks
@@ -2156,7 +2176,7 @@ components:
         changed: `account`, `append`, `begin_wall_us`, `card`, `cpu_milli`, `deadline_wall_us`,
         `dependency`, `keep_invalid`, `limit_us`, `mem_bytes`, `name`, `nice`, `no_requeue`,
         `on_end`, `on_start`, `on_time_warning`, `qos`, `request`, `requeue_on_fault`, `signal`, `signal_before_us`,
-        `signal_to`, `recall_signal`, `tell_once`, `retries`, `max_failures`, `gpu_mem_auto`, `gpu_mem_min_bytes`, `dedicated`, `gpu_mem_max_bytes`,
+        `signal_to`, `recall_signal`, `tell_once`, `retries`, `max_failures`, `gpu_mem_auto`, `gpu_mem_min_bytes`, `dedicated`, `no_mig`, `gpu_mem_max_bytes`,
         `mps`, `no_shim`. A new `request` keeps the
         last four, except that `mps` is dropped if it has no `mem_bytes`, and `gpu_mem_max_bytes`
         also if `mem_bytes` exceeds it. For `array`, only the limit on concurrent tasks can be
@@ -2209,6 +2229,7 @@ components:
         gpu_mem_max_bytes: {type: integer, minimum: 0, default: 0, description: "The total up to which a GPU share may borrow memory. 0 means no borrowing"}
         gpu_mem_min_bytes: {type: integer, minimum: 0, default: 0, description: "With a request for whole GPUs, the least memory of each. 0 means any"}
         gpu_mem_auto: {type: boolean, default: false, description: "With a request for one GPU: divvyd replaces the request by the measured size, as for `--gpu-mem auto`"}
+        no_mig: {type: boolean, default: false, description: "With whole GPUs: never a full-size slice in place of one"}
         dedicated: {type: boolean, default: false, description: "Use a slice or a whole GPU, never a GPU share"}
         retries: {type: integer, minimum: 0, maximum: 100, default: 0, description: How often the job is requeued after it fails}
         max_failures: {type: integer, minimum: 0, maximum: 2147483647, default: 0, description: The pending jobs of its sweep are held after so many failures. 0 sets no limit}
@@ -2532,6 +2553,7 @@ components:
         gpu_mem_uneven: {type: boolean, description: "With `gpu_mem_auto`: the tasks of its array differ in size or ran out of memory, so those that wait get whole GPUs. Absent if not"}
         gpu_mem_maybe_short: {type: boolean, description: "With `gpu_mem_auto`: it completed on part of a GPU, which may have been too small. Absent if not"}
         suggested_request: {type: string, description: "For a completed job with `gpu_mem_auto`, the options for next time, such as `--gpu-mem 7G`. Absent if the peak is unknown; lists may omit it"}
+        no_mig: {type: boolean, description: The job never gets a full-size slice in place of a GPU. Absent if it may}
         dedicated: {type: boolean, description: The job never gets a GPU share. Absent if it may}
         retries: {type: integer, description: How often the job is requeued after it fails. Absent if never}
         output_start_bytes: {type: integer, description: "The offset at which the latest attempt began to write to the output file of its first task. Only for the owner and operators. Absent if 0"}

@@ -71,6 +71,7 @@ def reset_variables(zone: str) -> None:
         del os.environ[name]
     home = temporary_directory("dv-home-")
     os.environ.update(without_driver(home), HOME=home, PATH=PATH, TZ=zone, LANG="C.UTF-8", PYTHONDONTWRITEBYTECODE="1")
+    os.environ["DIVVY_SIM_WITH"] = "holders"  # as on real GPUs, a monitor blocks MIG mode changes
     with contextlib.suppress(KeyError):  # in a container, a UID may have no name
         os.environ["USER"] = os.environ["LOGNAME"] = pwd.getpwuid(os.getuid()).pw_name
     if TEST_DIR != "/tmp":

@@ -512,6 +512,7 @@ static const struct field config_fields[] = {
     { "launch", field_enum, AT(launch), .choices = launches },
     { "log_level", field_enum, AT(log_level), .choices = levels },
     { "gpus", read_gpus, 0, .alias = "cards" },
+    { "adaptive_mig", read_bool_choice, AT(adaptive_mig), .choices = switch_words },
     { "mode_hold", field_duration, AT(mode_hold_us) },
     { "mode_services", field_string_list, AT(mode_services) },
     { "default_time", field_duration, AT(default_time_us) },

@@ -213,6 +213,7 @@ struct divvyd_config {
     bool shortest_first;     /* a user's job with the shortest time limit goes first; off */
     bool dominant_charge;    /* requested CPUs and RAM count like GPUs; off */
     bool confine_containers; /* a job's own docker and podman commands are wrapped; off */
+    bool adaptive_mig;       /* MIG mode changes allow for other programs, and are undone; off */
     bool soft_defaults;      /* default limits and GPU shares yield while there is room; off */
     struct config_services services;
     struct config_bookings bookings;

@@ -21,6 +21,7 @@ struct sched_policy policy_from_config(const struct divvyd_config *c)
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     p.half_life_us = c->half_life_us;
     p.mode_hold_us = c->mode_hold_us;
+    p.adaptive_mig = c->adaptive_mig;
     p.reservations = c->reservations;
     p.order = (struct sched_priority_weights){ .share = c->order.share,
                                                .age = c->order.age,

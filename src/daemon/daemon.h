@@ -91,6 +91,8 @@ struct daemon {
     struct blockers *blockers; /* NULL: none encountered yet */
     struct mode_services *mode_services;
     struct reconfig_state *reconfig;
+    struct mig_restore *mig_restore;
+    int64_t outside_work_wall_us; /* see reconfig/outside_users.h; 0: never */
     struct reload *reload;
     struct housekeeping *housekeeping;
     struct load_history *load_history;

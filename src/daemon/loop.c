@@ -24,6 +24,7 @@
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/reconfig/mode_services.h"
 #include "daemon/reconfig/blockers.h"
+#include "daemon/reconfig/outside_users.h"
 #include "daemon/events/events.h"
 #include "daemon/filter/filter.h"
 #include "daemon/health/cuda_check.h"
@@ -40,6 +41,8 @@
 #include "daemon/maintenance/windows.h"
 #include "daemon/offers/offers.h"
 #include "daemon/users/users.h"
+#include "daemon/queue/mig_advice.h"
+#include "daemon/queue/mig_restore.h"
 #include "daemon/queue/overtime.h"
 #include "daemon/queue/queue.h"
 #include "daemon/queue/time_extension.h"
@@ -63,6 +66,7 @@ static void send_reply(struct daemon *d, struct deferred_reply *o)
     switch (o->kind) {
     case DEFERRED_SUBMITTED:
         submit_note_size(d, o->id, &o->note);
+        mig_advice_note_submitted(d, o->id, &o->note);
         submit_note_share(d, o->id, &o->note);
         submit_note_lease(d, o->id, &o->note);
         bookings_note_obstacles(d, o->id, true, &o->note);
@@ -105,6 +109,7 @@ void daemon_on_snapshot(struct daemon *d, struct snapshot *take)
         gpus_reconcile(d); /* otherwise the step's slice would look manually created */
     recover_slices(d);     /* stop jobs whose slice is gone */
     health_snapshot(d);    /* read health indicators */
+    outside_users_snapshot(d);
     samples_take(d);
     load_history_snapshot(d);
     sharing_snapshot(d); /* enforce the memory limits of GPU shares */
@@ -154,6 +159,10 @@ int daemon_load_state(struct daemon *d, struct err *e)
     if (r == 0)
         r = bookings_load(d, e);
     if (r == 0)
+        r = outside_users_load(d, e);
+    if (r == 0)
+        r = mig_restore_load(d, e);
+    if (r == 0)
         r = maintenance_windows_load(d, bookings_list_overlapping, e);
     return store_explain_damage(d->store, r, e);
 }
@@ -162,6 +171,7 @@ int daemon_load_state(struct daemon *d, struct err *e)
 void daemon_unload_state(struct daemon *d)
 {
     maintenance_windows_done(d);
+    mig_restore_done(d);
     bookings_done(d);
     benchmarks_done(d);
     services_done(d);
@@ -200,6 +210,8 @@ static void mark_inventory(struct daemon *d)
     bookings_mark(d);
     vgpus_mark(d);
     blockers_mark(d);
+    outside_users_mark(d);
+    mig_restore_mark(d);
     reconfig_unlock(d);
 }
 
@@ -309,6 +321,7 @@ static bool run_round(struct daemon *d)
         overtime_tick(d);
         borrowing_tick(d);
         require_mps_servers(d);
+        mig_restore_tick(d);
         mode_services_tick(d);
         if (!cuda_checks_delay_reconfig(d))
             reconfig_prepare(d);

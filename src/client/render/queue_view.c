@@ -284,7 +284,7 @@ static void rows_request(struct table *t, const struct job_view *v)
     job_view_add_node_count(&asks, v);
     if (v->request.spread)
         text_add(&asks, phrase_text(PHRASE_SPREAD, v->wording));
-    text_add(&asks, v->request.exact ? ", exactly" : "");
+    text_add(&asks, v->request.exact || v->request.no_mig ? ", exactly" : "");
     text_add(&asks, v->request.or_7g ? ", or full slices" : "");
     row(t, phrase_text(PHRASE_REQUEST_ROW, v->wording), asks.buf);
     if (v->limit_us)

@@ -104,7 +104,7 @@ static void add_request(struct text *t, const struct request *r)
         text_addf(t, "gpu_compute: %.6f\n", (double)r->compute_ppm / PPM);
     add_text(t, "card", r->gpu[0] ? r->gpu : NULL);
     add_flag(t, "dedicated", r->dedicated);
-    add_flag(t, "exact", r->exact);
+    add_flag(t, "exact", r->exact || r->no_mig);
     add_flag(t, "or_7g", r->or_7g);
     add_flag(t, "mps", r->mps);
     add_flag(t, "no_shim", r->no_shim);

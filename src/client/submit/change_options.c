@@ -117,6 +117,8 @@ static void copy_field(json_t *change, const json_t *spec, const char *field)
         copy_key(change, spec, "together");
     if (text_same(field, "request") && json_object_get(spec, "gpu_mem_min_bytes"))
         copy_key(change, spec, "gpu_mem_min_bytes");
+    if (text_same(field, "request") && json_object_get(spec, "no_mig"))
+        copy_key(change, spec, "no_mig");
     if (text_same(field, "request") && json_object_get(spec, "gpu_mem_auto"))
         copy_key(change, spec, "gpu_mem_auto");
     if (text_same(field, "signal")) {

@@ -77,7 +77,7 @@ static const struct row table[] = {
       VERBATIM | CLEARABLE | FOR_SERVICES | EVERYDAY },
     { "exact", 0, NULL, OPT_EXACT, "request",
       "the smallest slice that has all of --gpu-mem: none that is slightly smaller, and no larger "
-      "one or whole GPU when the server has room",
+      "one or whole GPU when the server has room; with --gpus, never a full-size slice",
       FOR_SERVICES },
     { "or-7g", 0, NULL, OPT_OR_7G, "request",
       "with --gpus: also accept a GPU in MIG mode, as one 7g slice", FOR_SERVICES },

@@ -194,7 +194,8 @@ static int read_request(const struct job_options *o, struct request *ret, struct
     if (code < 0)
         return code;
     r.spread = o->values[OPT_SPREAD].value != NULL;
-    r.exact = o->values[OPT_EXACT].value != NULL;
+    r.no_mig = o->values[OPT_EXACT].value && r.kind == REQUEST_GPUS;
+    r.exact = o->values[OPT_EXACT].value && !r.no_mig;
     r.or_7g = o->values[OPT_OR_7G].value != NULL;
     r.mps = o->values[OPT_MPS].value != NULL;
     r.dedicated = o->values[OPT_DEDICATED].value != NULL;

@@ -72,6 +72,11 @@ int request_check(const struct request *r, struct err *e)
         return err_set(e, -ERANGE, "--gpu-compute is a fraction of one GPU, at most 1");
     if (r->or_7g && r->kind != REQUEST_GPUS)
         return err_set(e, -EINVAL, "--or-7g requires --gpus");
+    if (r->no_mig && r->kind != REQUEST_GPUS)
+        return err_set(e, -EINVAL, "no_mig requires a request for whole GPUs");
+    if (r->no_mig && (r->or_7g || r->auto_mem))
+        return err_set(e, -EINVAL, "--exact rules out the slice that %s allows",
+                       r->or_7g ? "--or-7g" : "--gpu-mem auto");
     if (r->exact && r->kind != REQUEST_BY_SIZE)
         return err_set(e, -EINVAL, "--exact requires --gpu-mem");
     if (r->together && r->kind != REQUEST_SLICES)
@@ -296,7 +301,8 @@ bool request_same(const struct request *a, const struct request *b)
            a->no_shim == b->no_shim && a->try_shim == b->try_shim && a->mps == b->mps &&
            a->mps_uid == b->mps_uid && a->mem_min_bytes == b->mem_min_bytes &&
            a->dedicated == b->dedicated && a->benchmark == b->benchmark && a->batch == b->batch &&
-           a->auto_mem == b->auto_mem && a->owner == b->owner && strcmp(a->gpu, b->gpu) == 0;
+           a->no_mig == b->no_mig && a->adaptive == b->adaptive && a->auto_mem == b->auto_mem &&
+           a->owner == b->owner && strcmp(a->gpu, b->gpu) == 0;
 }
 
 static uint64_t mix(uint64_t h, uint64_t v)

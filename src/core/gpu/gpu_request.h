@@ -44,6 +44,8 @@ struct request {
     bool try_shim;                   /* run with it even if the site has it off, to test it */
     bool mps;                        /* only a share, as a client of its owner's MPS server */
     bool dedicated;                  /* a slice or a whole GPU, never a share */
+    bool no_mig;                     /* --gpus N --exact: no slice ever replaces a whole GPU */
+    bool adaptive;                   /* see core/plan/fixed_mode.h; only the scheduler sets it */
     bool benchmark;                  /* takes a whole GPU in any mode; only divvyd sets it */
     bool batch;                      /* a share is a batch share; only the scheduler sets it */
     bool auto_mem;                   /* --gpu-mem auto: divvyd sets the kind and the size */

@@ -109,6 +109,7 @@ struct inventory_gpu {
     bool mig_mode_blocked; /* MIG mode cannot change now: the GPU is open, or a change failed */
     bool mig_refused;      /* the driver denied or does not support the last MIG change */
     bool mig_stuck;        /* a MIG change has been blocked, failing or pending for a while */
+    bool mig_disturbs;     /* people work outside the queue, and enabling MIG would affect them */
     bool changing;         /* being reconfigured; unaffected slices remain usable */
     /* no slices are created for now: a layout is pending, or a creation failed */
     bool reconfig_paused;

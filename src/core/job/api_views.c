@@ -249,7 +249,7 @@ static const char *const brief_keys[] = {
     "asks", "request", "card", "addresses", "attempt", "tasks", "limit_us", "submit_wall_us",
     "start_wall_us", "end_wall_us", "begin_wall_us", "expected_start_wall_us", "expected_place",
     "hold", "array", "exit", "exit_status", "attached", "service", "replica",
-    "gpu_mem_min_bytes", "dedicated", "params", "arguments", "rerun",
+    "gpu_mem_min_bytes", "dedicated", "no_mig", "params", "arguments", "rerun",
 };
 /* clang-format on */
 

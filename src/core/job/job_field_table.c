@@ -84,6 +84,7 @@ static const struct job_field table[] = {
     { "gpu_mem_maybe_short", AT(auto_maybe_short), 0, PUBLIC | STORED | SPARSE },
     { "auto_rerun", AT(auto_rerun), 0, STORED },
     { "dedicated", AT(request.dedicated), 0, IN_SPEC | PUBLIC | STORED | SPARSE | CHANGEABLE },
+    { "no_mig", AT(request.no_mig), 0, IN_SPEC | PUBLIC | STORED | SPARSE | CHANGEABLE },
     { "no_shim", AT(request.no_shim), 0, IN_SPEC | PUBLIC | STORED | CHANGEABLE },
     { "try_shim", AT(request.try_shim), 0, IN_SPEC | PUBLIC | STORED },
     { "mps", AT(request.mps), 0, IN_SPEC | PUBLIC | STORED | CHANGEABLE },

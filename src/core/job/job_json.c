@@ -70,6 +70,7 @@ static int read_request(json_t *j, enum fields_rule rule, struct request *ret, s
     r.mem_max_bytes = ret->mem_max_bytes;
     r.mem_min_bytes = ret->mem_min_bytes;
     r.dedicated = ret->dedicated;
+    r.no_mig = ret->no_mig;
     r.auto_mem = ret->auto_mem;
     r.no_shim = ret->no_shim;
     r.try_shim = ret->try_shim;

@@ -1,5 +1,9 @@
 #include "core/messages/mig_obstacle.h"
 
+#include <stdlib.h>
+
+#define BRANCH_LISTS_ALL 570 /* from here on, CUDA lists whole GPUs beside slices */
+
 static const struct {
     const char *cause, *remedy;
 } obstacles[] = {
@@ -36,4 +40,13 @@ const char *mig_fixed_cause(const struct inventory_gpu *c)
     if (c->mig_needs_reboot)
         return "the change needs a reboot";
     return c->in_the_way[0] ? c->in_the_way : "the change waits for a reset or a reboot";
+}
+
+const char *mig_side_effect(const char *driver_version)
+{
+    if (strtoul(driver_version, NULL, 10) < BRANCH_LISTS_ALL)
+        return "while a slice exists, programs outside the queue that do not set "
+               "CUDA_VISIBLE_DEVICES see only one slice and no other GPU with this driver";
+    return "while MIG is on, programs outside the queue see slices in place of that GPU, so an "
+           "index such as cuda:3 can mean another device";
 }

@@ -18,4 +18,7 @@ const char *mig_obstacle_remedy(enum mig_obstacle o);
 /* The cause for a GPU of which inventory_mig_mode_is_fixed holds. May point into `c`. */
 const char *mig_fixed_cause(const struct inventory_gpu *c);
 
+/* What a GPU in MIG mode does to programs outside the queue with this driver, as a clause. */
+const char *mig_side_effect(const char *driver_version);
+
 #endif

@@ -72,7 +72,9 @@ const struct inventory_gpu *fixed_mode_blocks(const struct inventory *inv, const
     for (size_t i = 0; i < inv->gpu_count; i++)
         if (is_fixed(&gpus[i], r))
             freeze(&gpus[i]);
-    if (is_possible(&frozen, r) || !is_possible(inv, r))
+    struct request accepted = *r;
+    accepted.or_7g |= r->adaptive && r->kind == REQUEST_GPUS && cause->mode == MODE_AUTO;
+    if (is_possible(&frozen, &accepted) || !is_possible(inv, r))
         return NULL;
     *ret_instead = closest(&frozen, r, memory_of(cause, r));
     return cause;

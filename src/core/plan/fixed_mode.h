@@ -3,6 +3,10 @@
  *
  * Such a request is accepted, because an administrator can remove the obstacle
  * (inventory_mig_mode_is_fixed), but a warning names a request that can start now.
+ *
+ * An `adaptive` request does without a change in two more cases. A request for one GPU takes the
+ * full-size slice of a GPU that cannot leave MIG mode, if no whole GPU is free. A request by size
+ * takes a GPU whole instead of enabling MIG, while that would disturb others (`mig_disturbs`).
  */
 #ifndef DIVVY_CORE_PLAN_FIXED_MODE_H
 #define DIVVY_CORE_PLAN_FIXED_MODE_H

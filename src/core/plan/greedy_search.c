@@ -391,7 +391,7 @@ static void offer_gpu(struct choice *best, struct search_gpu *c, const struct re
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     if (c->closed || c->left_out || c->held || (r->spread && c->used))
         return;
-    bool whole_only = c->whole_only && r->kind == REQUEST_BY_SIZE;
+    bool whole_only = search_gpu_stays_whole(c, r);
     bool as_slice = !whole_only && may_offer_slices(c);
     bool as_whole = c->free && (whole_only || !parts_only);
     size_t n = as_slice || as_whole ? request_fits(r, c->gpu_model, fits) : 0;
@@ -610,6 +610,32 @@ static uint32_t take_gpu_or_7g(struct search_space *s, const struct request *r)
     return 1;
 }
 
+/* The full-size slice of a GPU that cannot leave MIG mode; see fixed_mode.h. */
+static struct choice stand_in_choice(struct search_space *s, const struct request *r)
+{
+    struct choice best = { .gpu = NULL };
+    for (size_t i = 0; r->adaptive && i < s->gpu_count; i++) {
+        if (!s->gpus[i].stuck_in_mig)
+            continue;
+        struct request slice = *r;
+        slice.or_7g = true;
+        offer_gpu(&best, &s->gpus[i], &slice, true);
+    }
+    return best;
+}
+
+static uint32_t take_one_gpu(struct search_space *s, const struct request *r)
+{
+    if (r->or_7g)
+        return take_gpu_or_7g(s, r);
+    if (take_gpus(s, r, false))
+        return 1;
+    struct choice slice = stand_in_choice(s, r);
+    if (slice.gpu)
+        take(s, r, &slice, 0);
+    return slice.gpu != NULL;
+}
+
 /* ---- one GPU type ---- */
 
 /* Uses the first type that serves all tasks. Otherwise returns the most that any type serves. */
@@ -665,7 +691,7 @@ static uint32_t take_request(struct search_space *s, const struct request *r, bo
     if (r->kind == REQUEST_NOTHING)
         return 0;
     if (r->kind == REQUEST_GPUS)
-        return r->or_7g && r->count == 1 ? take_gpu_or_7g(s, r) : take_gpus(s, r, mixed);
+        return r->count == 1 ? take_one_gpu(s, r) : take_gpus(s, r, mixed);
     return take_by_task(s, r, mixed,
                         search_parts_are_enough(s, r) && !needs_whole_gpus_too(s, r, mixed));
 }
@@ -692,6 +718,6 @@ bool search_gpu_serves_task(struct search_gpu *c, const struct request *r, bool 
     struct search_space one = { .gpus = c, .gpu_count = 1 };
     struct choice whole;
     gpu_types_filter_requested(&one, r);
-    return r->kind == REQUEST_GPUS ? whole_choice(c, r, &whole)
+    return r->kind == REQUEST_GPUS ? whole_choice(c, r, &whole) || stand_in_choice(&one, r).gpu
                                    : best_choice(&one, r, parts_only).gpu != NULL;
 }

@@ -136,8 +136,12 @@ void search_gpu_init(struct search_gpu *c, const struct inventory *inv, size_t i
     c->reconfig_paused = ban == RESTRICT_RECONFIG || c->from->has_layout ||
                          (c->from->reconfig_paused && !view.nobody);
     c->mig = c->from->gpu.mig_now;
-    c->whole_only = !view.nobody && !c->mig && c->from->mode == MODE_AUTO &&
-                    inventory_mig_mode_is_fixed(c->from);
+    if (!view.nobody && c->from->mode == MODE_AUTO) {
+        bool fixed = inventory_mig_mode_is_fixed(c->from);
+        c->whole_only = !c->mig && fixed;
+        c->prefers_whole = !c->mig && c->from->mig_disturbs;
+        c->stuck_in_mig = c->mig && fixed;
+    }
     if (c->closed)
         return; /* the remaining fields are not read */
     c->held = hold_counts(&c->from->holder, view);
@@ -177,6 +181,13 @@ bool slice_is_bare(const struct slice *s)
 bool search_gpu_offers_whole(const struct search_gpu *c)
 {
     return c->from->mode != MODE_SLICES;
+}
+
+bool search_gpu_stays_whole(const struct search_gpu *c, const struct request *r)
+{
+    if (r->kind != REQUEST_BY_SIZE)
+        return false;
+    return c->whole_only || (c->prefers_whole && r->adaptive);
 }
 
 bool search_gpu_offers_slices(const struct search_gpu *c)
@@ -232,7 +243,7 @@ bool search_parts_are_enough(const struct search_space *s, const struct request 
                      c->closed != CLOSED_QUARANTINE;
         if (there && !c->left_out && r->compute_ppm < PPM && search_gpu_offers_share(c, r))
             return true;
-        bool fixed = c->whole_only || c->from->gpu.slices_fixed;
+        bool fixed = search_gpu_stays_whole(c, r) || c->from->gpu.slices_fixed;
         if (there && !fixed && search_gpu_offers_slices(c) &&
             request_fits_gpu(r, &c->from->gpu, fits) && fits[0].dominant_ppm < PPM)
             return true;

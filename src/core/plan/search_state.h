@@ -43,6 +43,8 @@ struct search_gpu {
     enum gpu_closed_reason closed; /* CLOSED_RESERVED also results from the rules */
     bool left_out;                 /* excluded by GPU type (same_gpu_type.h) */
     bool whole_only;          /* MIG cannot be enabled: a request for memory gets the whole GPU */
+    bool prefers_whole;       /* the same for adaptive requests only (fixed_mode.h) */
+    bool stuck_in_mig;        /* its full-size slice serves an adaptive request for one GPU */
     bool reconfig_paused;     /* RESTRICT_RECONFIG, or an administrator's layout */
     bool no_whole, no_slices; /* from struct reserved_capacity */
     bool keeps_more;
@@ -105,6 +107,8 @@ void search_gpu_init(struct search_gpu *c, const struct inventory *inv, size_t i
 
 /* True if the GPU's mode and MIG capability allow whole allocations, or slices, at all. */
 bool search_gpu_offers_whole(const struct search_gpu *c);
+/* True if a request by size gets this GPU whole, instead of enabling MIG on it. */
+bool search_gpu_stays_whole(const struct search_gpu *c, const struct request *r);
 bool search_gpu_offers_slices(const struct search_gpu *c);
 /* True if one task could get a share of the idle GPU (core/gpu/shared_gpu_capacity.h). */
 bool search_gpu_offers_share(const struct search_gpu *c, const struct request *r);

@@ -79,6 +79,8 @@ static void drop_obsolete_options(json_t *job, const json_t *change)
         (void)json_object_del(job, "gpu_mem_min_bytes"); /* part of the old request, if present */
     if (!job_change_has(change, "gpu_mem_auto"))
         (void)json_object_del(job, "gpu_mem_auto"); /* likewise */
+    if (!job_change_has(change, "no_mig"))
+        (void)json_object_del(job, "no_mig"); /* likewise */
     if (!mem_bytes && !job_change_has(change, "mps"))
         (void)json_object_del(job, "mps"); /* the key may be absent */
     if ((!mem_bytes || max_bytes < mem_bytes) && !job_change_has(change, "gpu_mem_max_bytes"))

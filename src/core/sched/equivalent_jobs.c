@@ -111,6 +111,31 @@ struct request job_group_request(const struct sched *s, const struct sched_job *
     return r;
 }
 
+static bool limits_allow_whole_gpu(struct limit_counter *const *counters, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const struct limits *l = counters[i]->limits;
+        if (counters[i]->limit_scope->long_jobs)
+            continue; /* these let a job of any size run alone */
+        if (l->gpus == 0 || l->compute_ppm < PPM || l->mem_ppm < PPM)
+            return false;
+    }
+    return true;
+}
+
+/* True for the jobs that accept either a slice or a whole GPU; see core/plan/fixed_mode.h. */
+static bool is_adaptive(const struct sched *s, const struct sched_job *job)
+{
+    const struct request *r = &job->request;
+    if (!s->policy.adaptive_mig || r->count != 1)
+        return false;
+    if (r->kind == REQUEST_GPUS)
+        return !r->no_mig && !r->benchmark;
+    if (r->kind != REQUEST_BY_SIZE || r->exact || r->mps)
+        return false;
+    return s->policy.gpu_mem != GPU_MEM_SMALLEST && !job_is_replica(&job->facts);
+}
+
 struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
                                 const struct sched_job *job)
 {
@@ -120,6 +145,7 @@ struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
     struct node_need requested = node_need_requested(s, job);
     bool long_job = long_jobs_counts(s, &s->all_long_jobs, c, job);
     struct request request = job_group_request(s, job);
+    request.adaptive = is_adaptive(s, job) && limits_allow_whole_gpu(counters, count);
     const struct window_user user = window_user_of(job);
     struct fit_query *q = query_get(s, &request, &requested, long_job, &user, replica_new(s, job));
     bool per_user = long_job && s->policy.long_jobs.spare_auto; /* see spare_demand.h */

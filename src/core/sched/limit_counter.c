@@ -155,13 +155,19 @@ struct demand {
     bool reserved; /* the job has a reservation */
 };
 
+/* A full-size slice that replaces a requested GPU counts as that GPU. */
+static bool requests_whole_gpus(const struct job_group *g)
+{
+    return g->query && g->query->request.kind == REQUEST_GPUS && !g->query->request.or_7g;
+}
+
 static struct demand demand_of_place(const struct job_group *g, const struct placement *p)
 {
     struct demand t = {
         .compute_ppm = charge_compute_ppm(p), .mem_ppm = charge_mem_ppm(p), .place = p, .group = g
     };
     for (size_t i = 0; i < p->count; i++)
-        t.gpus += p->items[i].kind == ALLOCATION_GPU;
+        t.gpus += p->items[i].kind == ALLOCATION_GPU || requests_whole_gpus(g);
     return t;
 }
 

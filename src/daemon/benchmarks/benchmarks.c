@@ -65,8 +65,21 @@ static void tick(struct daemon *d, struct benchmark *b)
     }
 }
 
+static void flag_loans(struct daemon *d)
+{
+    for (size_t i = 0; i < gpus_count(d); i++)
+        if (gpus_at(d, i)->lent_until_boot_us == INT64_MAX)
+            gpus_at(d, i)->lent_until_boot_us = clock_now().boot_us;
+    for (const struct benchmark *b = d->benchmarks->first; b; b = b->next) {
+        struct gpu_record *m = gpus_find(d, b->gpu_uuid);
+        if (m && b->loan_boot_us && !b->failed)
+            m->lent_until_boot_us = INT64_MAX;
+    }
+}
+
 void benchmarks_tick(struct daemon *d)
 {
+    flag_loans(d);
     tenants_fail_pending(d);
     for (struct benchmark *b = d->benchmarks->first, *next; b; b = next) {
         next = b->next;
@@ -264,10 +277,26 @@ static int end_loan(struct daemon *d, struct route_call *c, struct err *e)
     return commit_defer_ok(d, c->req, NULL);
 }
 
+static int release_driver(struct daemon *d, struct route_call *c, struct err *e)
+{
+    if (!driver_workers_begin_absence(gpus_driver_workers(d)))
+        return err_set(e, -EBUSY, "divvyd is still closing the driver; repeat the request");
+    return commit_defer_ok(d, c->req, NULL);
+}
+
+static int reopen_driver(struct daemon *d, struct route_call *c, struct err *e)
+{
+    (void)e; /* it cannot fail */
+    driver_workers_end_absence(gpus_driver_workers(d));
+    return commit_defer_ok(d, c->req, NULL);
+}
+
 const struct api_route benchmark_routes[] = {
     { "GET", "/v1/benchmarks", ROUTE_ANYBODY, .view = list_benchmarks },
     { "POST", "/v1/benchmarks", ROUTE_OPERATOR, begin_benchmark, API_BODY_JSON },
     { "POST", "/v1/cards/{}/loan", ROUTE_OPERATOR, begin_loan, API_BODY_EMPTY },
     { "DELETE", "/v1/cards/{}/loan", ROUTE_OPERATOR, end_loan, API_BODY_EMPTY },
+    { "POST", "/v1/driver/release", ROUTE_OPERATOR, release_driver, API_BODY_EMPTY },
+    { "DELETE", "/v1/driver/release", ROUTE_OPERATOR, reopen_driver, API_BODY_EMPTY },
     { NULL },
 };

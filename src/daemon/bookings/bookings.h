@@ -23,6 +23,9 @@
 #include "daemon/api/api.h"
 
 struct config_warnings;
+/* Slices are created this long before an occurrence, or as soon after that as they are free. */
+#define BOOKING_LEAD_US (2 * CLOCK_MINUTE)
+
 struct daemon;
 struct job;
 

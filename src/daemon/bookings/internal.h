@@ -6,9 +6,6 @@
 #include "daemon/daemon.h"
 #include "daemon/reconfig/reconfig.h"
 
-/* Slices are created this long before an occurrence, or as soon after that as they are free. */
-#define BOOKING_LEAD_US (2 * CLOCK_MINUTE)
-
 #define BOOKING_ESTIMATES_MAX 128u /* jobs of one booking that get a start estimate */
 
 /* The idle part of one GPU, without its charge factor. */

@@ -12,6 +12,7 @@
 #include "daemon/children/children.h"
 
 #define TICK_US (200 * 1000)
+#define ABSENCE_US CLOCK_MINUTE
 #define RESTART_US CLOCK_SECOND
 #define HEARTBEAT_TIMEOUT_US                                                                       \
     CLOCK_MINUTE /* `watch` reports every few seconds, or 30 s after a release */
@@ -248,7 +249,8 @@ static void reply_arrived(struct driver_worker *slot, struct driver_reply *r)
         c->events->event(c->ctx, &r->event);
         break;
     case DRIVER_REPLY_RELEASED:
-        finish_release(c);
+        if (slot == &c->watch)
+            finish_release(c);
         break;
     }
 }
@@ -344,6 +346,8 @@ static int on_tick(sd_event_source *s, uint64_t usec, void *user)
     int64_t now = clock_now().boot_us;
     (void)usec; /* the clock is read above */
     slot_check(&c->watch, c->settings.call_limit_us, now);
+    if (c->absent_until_boot_us)
+        c->last_message_boot_us = now; /* it sends no snapshots meanwhile */
     watch_check(c, now);
     if (c->watch.child && driver_child_starting(c->watch.child))
         c->starting_boot_us = now;
@@ -352,6 +356,8 @@ static int on_tick(sd_event_source *s, uint64_t usec, void *user)
     slot_check(&c->probe, c->settings.call_limit_us, now);
     slots_restart(c);
     probe_silent(c, now);
+    if (now > c->absent_until_boot_us)
+        driver_workers_end_absence(c);
     (void)sd_event_source_set_time_relative(s, TICK_US);    /* cannot fail on a valid timer */
     (void)sd_event_source_set_enabled(s, SD_EVENT_ONESHOT); /* likewise */
     return 0;
@@ -437,7 +443,8 @@ void driver_workers_refresh(struct driver_workers *c)
     struct err e = ERR_INIT;
     if (!c->watch.child)
         return;
-    if (c->refresh_open || (c->stay_released && (c->release_open || c->step_open))) {
+    bool step_needs_release = c->stay_released && (c->release_open || c->step_open);
+    if (c->refresh_open || step_needs_release || c->absent_until_boot_us) {
         c->refresh_again = true;
         return;
     }
@@ -481,14 +488,40 @@ int driver_workers_restore(struct driver_workers *c, const struct driver_restore
     return driver_child_request_restore(c->act.child, what, NULL, e);
 }
 
-void driver_workers_release(struct driver_workers *c, bool stay)
+void driver_workers_release(struct driver_workers *c)
 {
     struct err e = ERR_INIT;
-    c->stay_released = stay;
+    c->stay_released = true;
     c->release_open = true;
     if (c->watch.child && driver_child_request_release(c->watch.child, NULL, &e) == 0)
         return;
     if (e.code < 0)
         log_line(LOG_WARN, "cannot ask the watch worker to release the driver: %s", e.text);
     finish_release(c);
+}
+
+static bool is_idle(const struct driver_worker *slot)
+{
+    return !slot->child || !driver_child_busy_since(slot->child);
+}
+
+bool driver_workers_begin_absence(struct driver_workers *c)
+{
+    if (!c->absent_until_boot_us) {
+        if (c->step_open || c->release_open)
+            return false;
+        c->absent_until_boot_us = clock_now().boot_us + ABSENCE_US;
+        driver_workers_release(c);
+        if (c->act.child)
+            (void)driver_child_request_release(c->act.child, NULL, NULL); /* or it has exited */
+    }
+    return !c->release_open && is_idle(&c->act);
+}
+
+void driver_workers_end_absence(struct driver_workers *c)
+{
+    if (!c->absent_until_boot_us)
+        return;
+    c->absent_until_boot_us = 0;
+    driver_workers_refresh(c);
 }

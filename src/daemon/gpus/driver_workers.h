@@ -71,15 +71,16 @@ struct driver_workers {
     uint64_t logged;              /* position in the kernel log */
     bool skipped;                 /* part of the kernel log was skipped on purpose */
     bool no_log_reported;
-    bool paused;             /* no worker runs or is restarted */
-    bool step_open;          /* a step is awaiting its result */
-    bool step_is_long;       /* a mode change or reset, so step_limit_us applies */
-    bool release_open;       /* a release request to `watch` is pending */
-    bool stay_released;      /* no snapshot is requested until the step has ended */
-    bool refresh_open;       /* a snapshot request is pending */
-    int64_t refresh_boot_us; /* when it was sent */
-    bool refresh_again;      /* another was requested in the meantime */
-    int64_t restart_boot_us; /* earliest restart, to avoid a crash loop */
+    bool paused;                  /* no worker runs or is restarted */
+    bool step_open;               /* a step is awaiting its result */
+    bool step_is_long;            /* a mode change or reset, so step_limit_us applies */
+    bool release_open;            /* a release request to `watch` is pending */
+    int64_t absent_until_boot_us; /* see driver_workers_begin_absence; 0: not absent */
+    bool stay_released;           /* no snapshot is requested until the step has ended */
+    bool refresh_open;            /* a snapshot request is pending */
+    int64_t refresh_boot_us;      /* when it was sent */
+    bool refresh_again;           /* another was requested in the meantime */
+    int64_t restart_boot_us;      /* earliest restart, to avoid a crash loop */
 };
 
 /* Starts `watch` and `act`. Borrows the strings and arrays in `settings` until closed. */
@@ -112,10 +113,15 @@ void driver_workers_resume(struct driver_workers *c);
 void driver_workers_replace(struct driver_workers *c, char *const *options);
 
 /*
- * Asks `watch` to release NVML until the next snapshot request, as needed before a reset or a MIG
- * mode change. Calls events.released when done, or at once if `watch` is not running. With `stay`,
- * requests for a snapshot wait until the following step has ended.
+ * Asks `watch` to release NVML, as needed before a reset or a MIG mode change. Calls events.released
+ * when done, or at once if `watch` is not running. Snapshot requests wait for the end of the step.
  */
-void driver_workers_release(struct driver_workers *c, bool stay);
+void driver_workers_release(struct driver_workers *c);
+/*
+ * The same for a change that another process makes: both workers release NVML until
+ * driver_workers_end_absence, or for a minute. Call it until it returns true, when they have.
+ */
+bool driver_workers_begin_absence(struct driver_workers *c);
+void driver_workers_end_absence(struct driver_workers *c);
 
 #endif

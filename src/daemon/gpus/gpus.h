@@ -63,6 +63,7 @@ struct gpu_record {
     char lock_error[160];       /* why the lock could not be taken, or "" */
     bool has_persistent_layout; /* an administrator's layout fixes its slices and mode (layouts/) */
     bool benchmarked;           /* a benchmark has it, or has yet to restore it (benchmarks/) */
+    int64_t lent_until_boot_us; /* to `divvy verify`; INT64_MAX during the loan (benchmarks/) */
     struct gpu_model *file;     /* its GPU model file, loaded on demand; or NULL */
     bool file_searched;
     enum gpu_health logged_health;     /* last health state logged; initially GPU_OK */
@@ -103,6 +104,11 @@ bool gpus_is_listed(const struct gpu_record *m);
 static inline bool gpus_is_working(const struct gpu_record *m)
 {
     return !m->silent && !m->released && m->last.health == GPU_OK;
+}
+/* True if a benchmark or `divvy verify` had the GPU at that time, or has had it since. */
+static inline bool gpus_is_under_test(const struct gpu_record *m, struct now since)
+{
+    return m->benchmarked || since.boot_us < m->lent_until_boot_us;
 }
 struct gpu_record *gpus_at(const struct daemon *d, size_t i);
 /* The inventory as last built, which may be stale. See gpus_current_inventory. */

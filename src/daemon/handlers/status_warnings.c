@@ -11,7 +11,9 @@
 #include "daemon/bookings/bookings.h"
 #include "daemon/filter/filter.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/reconfig/blockers.h"
 #include "daemon/reconfig/mode_services.h"
+#include "daemon/reconfig/outside_users.h"
 #include "daemon/health/health.h"
 #include "daemon/reload/reload.h"
 #include "daemon/services/services.h"
@@ -78,6 +80,8 @@ void status_warnings_collect(const struct daemon *d, struct config_warnings *ret
     unmanaged_add_warnings(d, ret);
     filter_add_warnings(d, ret);
     mode_services_add_warnings(d, ret);
+    blockers_add_warnings(d, ret);
+    outside_users_add_warnings(d, ret);
     health_add_warnings(d, ret);
     services_add_warnings(d, ret);
     bookings_add_warnings(d, ret);

@@ -3,6 +3,7 @@
 #include "base/strv.h"
 #include "daemon/handlers/internal.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/queue/mig_advice.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -313,6 +314,9 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
     if (advice)
         why_view_add(v, "lease", "%s", advice);
     why_sooner(&x, v);
+    char *without_change = blocked ? NULL : mig_advice_alternative(d, &j->request);
+    if (without_change)
+        strv_add_take(&v->sooner, without_change);
     if (!blocked)
         why_smaller(d, j, &x, v);
     for (size_t i = 0; i < v->term_count; i++)

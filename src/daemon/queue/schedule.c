@@ -15,6 +15,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/share_bound.h"
 #include "daemon/maintenance/windows.h"
+#include "daemon/queue/mig_advice.h"
 #include "daemon/queue/overtime.h"
 
 /* Each start costs a directory and a process, so clients are served between batches. */
@@ -54,6 +55,7 @@ static bool start_in(struct daemon *d, const struct sched_decision *s, uint32_t 
     if (!job_transition(j, JOB_EV_PLACE, NULL))
         return false;
     fit_limit_to_deadline(j, now);
+    mig_advice_note_placed(j);
     if (s->plan.count)
         job_slices_create(j, &s->plan);
     else

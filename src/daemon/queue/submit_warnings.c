@@ -8,87 +8,19 @@
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/job/job_array.h"
 #include "core/job/job_params.h"
-#include "core/messages/mig_obstacle.h"
 #include "core/messages/reason.h"
-#include "core/plan/fixed_mode.h"
 #include "core/sched/node/dominant_share.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/queue/mig_advice.h"
 #include "daemon/queue/queue.h"
 
 #define PAIRS_COMPARED 100u /* of the first tasks, besides the last */
 
-static void add_options(struct text *t, const struct request *r)
-{
-    if (r->kind == REQUEST_GPUS)
-        text_addf(t, "--gpus %u", r->count);
-    else
-        text_addf(t, "--gpu-mem %" PRIu64 "G", r->mem_bytes >> 30);
-    if (request_tasks(r) > 1)
-        text_addf(t, " --tasks %u", r->count);
-    if (r->gpu[0])
-        text_addf(t, " --gpu-type %s", r->gpu);
-}
-
-static char *warn_fixed_mode(const struct inventory *inv, const struct request *r)
-{
-    struct text t = TEXT_INIT;
-    struct request instead;
-    const struct inventory_gpu *c = fixed_mode_blocks(inv, r, &instead);
-    if (!c)
-        return NULL;
-    text_addf(&t, "warning: this job cannot start until MIG can be changed on gpu%u: %s. ",
-              c->gpu.ordinal, mig_fixed_cause(c));
-    if (instead.kind != REQUEST_NOTHING) {
-        text_add(&t, "This request would work: ");
-        add_options(&t, &instead);
-    } else if (c->mode == MODE_AUTO) {
-        text_add(&t, "'divvy gpus' shows what is available");
-    } else {
-        text_addf(&t, "An operator can run 'divvy mode gpu%u auto' to use the GPU as it is",
-                  c->gpu.ordinal);
-        if (r->kind == REQUEST_SLICES && !c->gpu.mig_now)
-            text_add(&t, ", for jobs with --gpu-mem in place of --slice");
-    }
-    return text_take(&t);
-}
-
-/* The daemon's inventory anticipates running MIG changes, also one that an obstacle will stop. */
-static struct inventory_gpu *gpus_in_observed_mode(const struct daemon *d)
-{
-    const struct inventory *inv = gpus_cached_inventory(d);
-    struct inventory_gpu *gpus = mem_new((inv->gpu_count + 1) * sizeof *gpus);
-    for (size_t i = 0; i < inv->gpu_count; i++) {
-        struct inventory_gpu *c = &gpus[i];
-        *c = inv->gpus[i];
-        const struct gpu_record *m =
-            inventory_mig_mode_is_fixed(c) ? gpus_find(d, c->gpu.uuid) : NULL;
-        if (m && m->last.mig_now != c->gpu.mig_now) {
-            c->gpu.mig_now = c->gpu.mig_pending = m->last.mig_now;
-            c->gpu.slice_count = 0;
-        }
-    }
-    return gpus;
-}
-
-static bool has_fixed_mode(const struct inventory *inv)
-{
-    for (size_t i = 0; i < inv->gpu_count; i++)
-        if (inventory_mig_mode_is_fixed(&inv->gpus[i]))
-            return true;
-    return false;
-}
-
 char *submit_warn_request(const struct daemon *d, const struct request *r)
 {
-    struct inventory observed = *gpus_cached_inventory(d);
-    char *fixed = NULL;
-    if (has_fixed_mode(&observed)) { /* the copy is too costly for every submission */
-        auto_free struct inventory_gpu *gpus = gpus_in_observed_mode(d);
-        observed.gpus = gpus;
-        fixed = warn_fixed_mode(&observed, r);
-    }
+    char *fixed = mig_advice_warn_fixed(d, r);
     if (fixed || !place_mixes_models(gpus_cached_inventory(d), r))
         return fixed;
     return text_dup("warning: this job gets a mix of GPU models, because no single model here has "

@@ -134,12 +134,14 @@ static bool find_opener(struct daemon *d, struct blocker *o)
     opener_format(&t, first, name_of, d);
     if (h.count > 1)
         text_addf(&t, "; and %zu more", h.count - 1);
-    if (first->pid != o->pid)
+    bool uninterrupted = o->pid && !o->again; /* as by the runs of a shell loop */
+    if (first->pid != o->pid && !uninterrupted)
         o->polls = 0;
     o->pid = first->pid;
     o->again = false;
     o->next_poll_us = next_poll_time(o);
     (void)snprintf(o->why, sizeof o->why, "%s", t.buf); /* may truncate */
+    text_make_printable(o->why); /* any user can choose the name of a process */
     return true;
 }
 
@@ -336,6 +338,68 @@ void blockers_mark(struct daemon *d)
 
 /* ---- advice ---- */
 
+static bool is_lasting_process(const struct blocker *o)
+{
+    bool lasting = o->polls >= LASTING_POLLS || o->failures >= LASTING_FAILURES;
+    return o->what == BLOCKER_MIG_MODE && o->pid && lasting;
+}
+
+static const char *consequence(const struct daemon *d, const struct gpu_record *m)
+{
+    if (m->row.pool != POOL_QUEUE || m->row.mode != MODE_AUTO)
+        return "";
+    if (!m->last.mig_now)
+        return ". --slice jobs wait for it, and --gpu-mem jobs get the whole GPU";
+    if (d->config.adaptive_mig)
+        return ". Jobs with several GPUs wait for it, and --gpus 1 gets its full-size slice";
+    return ". --gpus jobs wait for it, unless they have --gpus 1 --or-7g";
+}
+
+/* A monitor holds every GPU, so one warning covers all that it keeps in the same mode. */
+static bool has_same_effect(const struct daemon *d, const struct blocker *a,
+                            const struct blocker *b)
+{
+    if (!is_lasting_process(b) || a->pid != b->pid)
+        return false;
+    return gpus_find(d, a->gpu_uuid)->last.mig_now == gpus_find(d, b->gpu_uuid)->last.mig_now;
+}
+
+static void add_warning(const struct daemon *d, const struct blocker *o,
+                        struct config_warnings *ret)
+{
+    AUTO(text) struct text names = TEXT_INIT;
+    const struct blockers *all = d->blockers;
+    for (const struct blocker *b = all->list; b < all->list + all->count; b++) {
+        if (!has_same_effect(d, o, b))
+            continue;
+        if (b < o)
+            return;
+        text_addf(&names, "%sgpu%u", names.len ? ", " : "", gpus_find(d, b->gpu_uuid)->row.ordinal);
+    }
+    const struct gpu_record *m = gpus_find(d, o->gpu_uuid);
+    config_warnings_add(ret, "mig_mode_blocked", "MIG cannot be %s on %s: %s%s",
+                        m->last.mig_now ? "disabled" : "enabled", names.buf, o->why,
+                        consequence(d, m));
+}
+
+void blockers_add_warnings(const struct daemon *d, struct config_warnings *ret)
+{
+    for (size_t i = 0; d->blockers && i < d->blockers->count; i++)
+        if (is_lasting_process(&d->blockers->list[i]))
+            add_warning(d, &d->blockers->list[i], ret);
+}
+
+/* An open node without a context is the mark of a monitor such as nvitop. */
+static bool add_monitor(struct daemon *d, const struct opener *o, struct text *t)
+{
+    if (o->listed || o->job[0] || !can_check_in_advance(d))
+        return false;
+    text_add(t, "its MIG mode cannot change while ");
+    opener_format(t, o, name_of, d);
+    text_make_printable(t->buf);
+    return true;
+}
+
 /* A monitor or a display server, unlike a job, has the GPU open for good. */
 static bool add_resident(struct daemon *d, const struct inventory_gpu *c, struct text *t)
 {
@@ -344,7 +408,9 @@ static bool add_resident(struct daemon *d, const struct inventory_gpu *c, struct
         return false;
     openers_find(d->paths.driver_root, &c->gpu, NOT_AN_INSTANCE, &h);
     const struct opener *o = openers_first_blocking(&h);
-    if (!o || !o->service || (!o->service->display && !can_check_in_advance(d)))
+    if (o && !o->service)
+        return add_monitor(d, o, t);
+    if (!o || (!o->service->display && !can_check_in_advance(d)))
         return false;
     text_addf(t, "its MIG mode cannot change while %s (pid %d) has it open. For slices, %s",
               o->service->name, (int)o->pid,

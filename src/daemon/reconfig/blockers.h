@@ -20,6 +20,7 @@
 #ifndef DIVVY_DAEMON_RECONFIG_BLOCKERS_H
 #define DIVVY_DAEMON_RECONFIG_BLOCKERS_H
 
+#include "base/parse/config_warning.h"
 #include "host/apply/apply.h"
 
 struct daemon;
@@ -50,7 +51,9 @@ void blockers_on_plan_failed(struct daemon *d, const struct apply *a);
 void blockers_on_plan_done(struct daemon *d, const struct plan *done);
 /* Flags the blocked GPUs and slices in the inventory. */
 void blockers_mark(struct daemon *d);
-/* A warning with a remedy if the GPU's mode needs MIG changes that will fail, or NULL. Free it. */
+/* For `divvy status`: names each process that has blocked a mode change for some seconds. */
+void blockers_add_warnings(const struct daemon *d, struct config_warnings *ret);
+/* A warning if the GPU's mode needs MIG changes that will fail, or NULL. Free it. */
 char *blockers_advice(struct daemon *d, uint32_t ordinal);
 
 #endif

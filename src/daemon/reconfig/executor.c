@@ -496,15 +496,6 @@ bool reconfig_prepared(const struct daemon *d)
     return d->reconfig->send;
 }
 
-/* Their clients ask for snapshots while they wait, and sriov-manage fails if NVML is open. */
-static bool changes_vgpus(const struct apply *a)
-{
-    for (size_t i = 0; i < a->plan.count; i++)
-        if (a->plan.steps[i].kind == STEP_VGPU)
-            return true;
-    return false;
-}
-
 void reconfig_send(struct daemon *d)
 {
     struct reconfig_state *all = d->reconfig;
@@ -520,7 +511,7 @@ void reconfig_send(struct daemon *d)
     if (apply_needs_release(s) && !all->released) {
         if (!all->release_asked) {
             all->release_asked = true;
-            driver_workers_release(gpus_driver_workers(d), changes_vgpus(&all->current->apply));
+            driver_workers_release(gpus_driver_workers(d));
         }
         return; /* reconfig_on_driver_released comes next */
     }

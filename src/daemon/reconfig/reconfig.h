@@ -41,6 +41,8 @@ struct metrics_steps;
 #define JOURNAL_OWNER_BOOKING "booking "
 /* Prefix for a vGPU change, followed by the user's name, or by nothing for a restore. */
 #define JOURNAL_OWNER_VGPU "vgpu "
+/* MIG is disabled on an idle GPU (queue/mig_restore.h). */
+#define JOURNAL_OWNER_IDLE "divvyd: an idle GPU"
 /* Used by reconfig_clean_up. */
 #define JOURNAL_OWNER_CLEANUP "cleanup after a hang"
 

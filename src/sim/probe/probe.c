@@ -35,6 +35,7 @@ struct options {
     bool quiet;
     bool check;
     bool report;
+    bool enumerate, speed;
     bool get_proc_address;
 };
 
@@ -348,8 +349,61 @@ static int check_isolation(const struct options *o)
     return 0;
 }
 
+/* ---- --enumerate ---- */
+
+#define SPEED_KERNELS 10
+
+/* The shortest time of a compute kernel on the first device, or null. */
+static json_t *kernel_time_us(void)
+{
+    int64_t best_ns = INT64_MAX;
+    for (int i = 0; i < SPEED_KERNELS; i++) {
+        int64_t begun_ns = probe_now_ns();
+        if (cuda_work_run(WORK_COMPUTE, NULL) < 0)
+            return json_null();
+        int64_t took_ns = probe_now_ns() - begun_ns;
+        best_ns = took_ns < best_ns ? took_ns : best_ns;
+    }
+    return json_integer(best_ns / 1000);
+}
+
+static json_t *describe_device(int ordinal)
+{
+    char name[128] = "";
+    int device;
+    if (cuda.device_get(&device, ordinal) || cuda.device_name(name, sizeof name, device))
+        return json_null();
+    return json_pack("{s:s, s:i}", "name", name, "multiprocessors",
+                     attribute_of(ordinal, CU_DEVICE_ATTRIBUTE_MULTIPROCESSOR_COUNT));
+}
+
+/* A context would take memory on the GPUs of other people. */
+static int enumerate(const struct options *o)
+{
+    int count = 0;
+    int rc = probe_cuda_open(o->get_proc_address);
+    if (rc)
+        return rc;
+    CUresult result = cuda.init(0);
+    if (result == CUDA_SUCCESS)
+        result = cuda.device_count(&count);
+    json_t *devices = json_array();
+    for (int i = 0; i < count; i++)
+        json_array_append_new(devices, describe_device(i));
+    AUTO_PTR(json_decref)
+    json_t *all = json_pack("{s:i, s:o}", "error", result, "devices", devices);
+    if (o->speed && count)
+        json_object_set_new(all, "kernel_us", kernel_time_us());
+    json_object_set_new(all, "open_nodes", probe_open_nodes());
+    (void)json_dumpf(all, stdout, 0); /* main checks for write errors */
+    putchar('\n');
+    return 0;
+}
+
 static int probe(const struct options *o)
 {
+    if (o->enumerate)
+        return enumerate(o);
     if (o->check)
         return check_isolation(o);
     struct outcome outcome = { .total_bytes = 0 };
@@ -383,6 +437,10 @@ static const struct argp_option option_table[] = {
       "run a kernel and check its result, allocate all memory (or --mem), try to open every GPU, "
       "and print the results as JSON; then hold the memory until the end of standard input or for "
       "--seconds",
+      0 },
+    { "enumerate", 'e', "speed", OPTION_ARG_OPTIONAL,
+      "print the devices and the open device nodes as JSON, without a context; with speed, also "
+      "time a kernel on the first device",
       0 },
     { "only-minors", 'o', "LIST", 0, "--check: try to open only these /dev/nvidiaN, like 0,2", 0 },
     { 0 }
@@ -445,6 +503,12 @@ static error_t take_option(int key, char *arg, struct argp_state *state)
         break;
     case 'c':
         o->check = true;
+        break;
+    case 'e':
+        if (arg && strcmp(arg, "speed") != 0)
+            argp_error(state, "--enumerate: '%s' is not speed", arg);
+        o->enumerate = true;
+        o->speed = arg != NULL;
         break;
     case 'o':
         if (arg[strspn(arg, "0123456789,")])

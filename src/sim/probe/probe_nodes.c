@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -59,5 +60,18 @@ json_t *probe_nodes(const char *driver_root, const char *minors)
     json_t *list = json_array();
     add_dir(list, root, "/dev", "nvidia", O_RDWR, minors);
     add_dir(list, root, "/dev/nvidia-caps", "nvidia-cap", O_RDONLY, NULL);
+    return list;
+}
+
+json_t *probe_open_nodes(void)
+{
+    json_t *list = json_array();
+    auto_dir DIR *dir = opendir("/proc/self/fd");
+    for (struct dirent *d; dir && (d = readdir(dir));) {
+        char target[PATH_MAX] = "";
+        if (readlinkat(dirfd(dir), d->d_name, target, sizeof target - 1) > 0 &&
+            strstr(target, "/dev/nvidia"))
+            json_array_append_new(list, json_string(strrchr(target, '/') + 1));
+    }
     return list;
 }

@@ -17,4 +17,7 @@
  */
 json_t *probe_nodes(const char *driver_root, const char *minors);
 
+/* The names of the NVIDIA nodes that this process has open, one for each descriptor. */
+json_t *probe_open_nodes(void);
+
 #endif

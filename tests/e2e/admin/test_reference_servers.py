@@ -64,8 +64,7 @@ def test_lab_runs_notebooks_a_sweep_and_cpu_jobs_beside_a_desktop(box):
 
         sweep = server.submit("user2", "--array", "1-9", "--gpu-mem", "8G", "--card", "a100", *HOUR, seconds=0)
         names = {device["name"] for task in range(1, 10) for device in server.devices_of(f"{sweep}_{task}")}
-        assert all(name.startswith("NVIDIA A100-SXM4-80GB MIG ") for name in names)
-        assert any(name.endswith("g.40gb") for name in names)  # they grow to a half as there is room
+        assert names == {"NVIDIA A100-SXM4-80GB"}  # a slice would hide the GPUs from the unmanaged process
         unset = "env -u CUDA_VISIBLE_DEVICES" if has("device filter") and has("device nodes") else ""
         cpu_only = server.shell(f"divvy run -- sh -c 'id -un; ! {unset} divvy-probe'", "user3")
         assert cpu_only.stdout == "user3\n" and "CUDA_ERROR" in cpu_only.stderr

@@ -293,6 +293,13 @@ def test_services_are_as_the_document_says(api, box):
     harness.until(lambda: api.ask("GET", "/v1/services/chat")[0] == 404, "it is gone", every=0.05)
 
 
+def test_the_driver_is_released_as_the_document_says(api, box):
+    harness.until(lambda: box.divvy.ask("POST", "/v1/driver/release")[0] == 200, "divvyd has closed the GPUs")
+    expect(api, "POST", "/v1/driver/release", None, 200)
+    box.machine.sim("reset", "gpu0")
+    expect(api, "DELETE", "/v1/driver/release", None, 200)
+
+
 def test_benchmarks_are_as_the_document_says(api, box):
     whole = spec(request={"kind": "cards", "count": 1}, attached=True, output=None)
     for method, status in ("POST", 200), ("POST", 409), ("DELETE", 200), ("DELETE", 404):

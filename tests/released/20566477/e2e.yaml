@@ -71,3 +71,9 @@
   cause: The line about changed files recommends --freeze.
   replace:
     - [test_snapshots, '--snapshot runs the files as', '--freeze runs scripts and settings as']
+
+- class: corrected
+  cause: With the policy that setup writes into a new file, --gpu-mem does not enable MIG beside unmanaged work.
+  replace:
+    - [test_reference_servers, 'name.startswith("NVIDIA A100-SXM4-80GB MIG ")', 'name.startswith("NVIDIA A100-SXM4-80GB")']
+    - [test_reference_servers, 'name.endswith("g.40gb")', 'name.endswith("80GB")']

@@ -178,3 +178,9 @@
     - [test_own_folder, 'said.startswith(f"divvy: {script} was changed or removed after it was submitted."), said', 'f"{script} was changed or removed after it was submitted." in str(box.divvy.show(job).get("notes")) and "divvy: " not in said']
     - [test_own_containers, 'notice in errors(done)', 'notice in str(box.divvy.show(1).get("notes")) and notice not in errors(done)']
     - [test_own_containers, 'errors(run("--", "docker", "run", "--gpus", "all", "image"))', '(run("--", "docker", "run", "--gpus", "all", "image") and str(box.divvy.show(2).get("notes")))']
+
+- class: corrected
+  cause: With the policy that setup writes into a new file, --gpu-mem does not enable MIG beside unmanaged work.
+  replace:
+    - [test_reference_servers, 'name.startswith("NVIDIA A100-SXM4-80GB MIG ")', 'name.startswith("NVIDIA A100-SXM4-80GB")']
+    - [test_reference_servers, 'name.endswith("g.40gb")', 'name.endswith("80GB")']

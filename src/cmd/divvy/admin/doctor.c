@@ -93,6 +93,23 @@ static char **fault_warnings(const struct daemon_view *v)
     return all;
 }
 
+/* They explain what jobs get, but nothing is broken, so they are no findings. */
+static void add_mig_warnings(const struct session *s, char ***warnings)
+{
+    static const char *const codes[] = { "mig_mode_blocked", "mig_outside_users" };
+    AUTO_PTR(client_close) struct client *c = NULL;
+    struct daemon_view v = { .version = NULL };
+    if (client_open(s->root, &c, NULL) < 0 || client_daemon_status(c, &v, NULL) < 0)
+        return;
+    for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
+        char **texts = warnings_with_code(&v, codes[i]);
+        for (char **text = texts; text && *text; text++)
+            strv_add(warnings, *text);
+        strv_free(texts);
+    }
+    daemon_view_done(&v);
+}
+
 static bool driver_is_released(struct client *c)
 {
     auto_json json_t *maintenance = NULL;
@@ -315,10 +332,12 @@ int subcommand_doctor(struct session *s, int argc, char **argv)
     if (status == STATUS_OK && c.words)
         status = check_arguments(s, &c, &f, &found);
     char **warnings = NULL;
+    if (!c.words && f.daemon == FACT_YES)
+        add_mig_warnings(s, &warnings);
     if (!c.words)
         doctor_checks_run(s, &f, &found, &warnings);
     if (status == STATUS_OK && c.bundle)
-        status = doctor_bundle(s, c.bundle, &f, &found, NULL);
+        status = doctor_bundle(s, c.bundle, &f, &found, NULL, NULL);
     if (status == STATUS_OK && !text_same(c.bundle, "-"))
         status = print(s, &c, &f, &found, warnings);
     strv_free(warnings);

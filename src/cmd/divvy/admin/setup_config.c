@@ -132,7 +132,8 @@ enum template_policy {
     TEMPLATE_LONG_JOBS_PER_USER,
     TEMPLATE_SPARE_GPU,
     TEMPLATE_AUTO_SPARE,
-    TEMPLATE_OVERTIME
+    TEMPLATE_OVERTIME,
+    TEMPLATE_ADAPTIVE_MIG
 };
 
 struct config_template {
@@ -144,6 +145,7 @@ struct config_template {
 
 /* Newest first. A file keeps its template when groups are added, so no other setting changes. */
 static const struct config_template templates[] = {
+    { &current_text, "'divvy reload'", TEMPLATE_ADAPTIVE_MIG, "gpus", "terminate" },
     { &current_text, "'divvy reload'", TEMPLATE_OVERTIME, "gpus", "terminate" },
     { &current_text, "'divvy reload'", TEMPLATE_AUTO_SPARE, "gpus", "terminate" },
     { &current_text, "'divvy reload'", TEMPLATE_SPARE_GPU, "gpus", "terminate" },
@@ -172,6 +174,11 @@ static const char gpus_comment[] =
     "\n"
     "# New GPUs are only monitored. To use one, run 'divvy pool gpu0 queue'. divvy-mode(1)\n"
     "# describes the ways to allocate it.\n";
+
+static const char adaptive_mig[] =
+    "# While people work outside the queue, --gpu-mem does not enable MIG. A GPU that a monitor\n"
+    "# keeps in MIG mode still serves --gpus 1, and an idle GPU leaves MIG mode again.\n"
+    "adaptive_mig: on\n\n";
 
 static const char index_binding[] =
     "# index: CUDA_VISIBLE_DEVICES holds indexes, as vLLM and DeepSpeed expect, wherever they\n"
@@ -326,6 +333,8 @@ static char *config_text(char *const *groups, bool shared, const struct config_t
     text_addf(&t, "%s%s:\n  default: {pool: off, mode: auto}\n\n",
               tpl->policy >= TEMPLATE_AUTO_SPARE ? gpus_comment : tpl->text->gpus, tpl->gpus);
     text_add(&t, tpl->text->mode_hold);
+    if (tpl->policy >= TEMPLATE_ADAPTIVE_MIG)
+        text_add(&t, adaptive_mig);
     add_policy(&t, shared, tpl);
     text_add(&t, tpl->text->rest);
     if (!groups || !groups[0]) {

@@ -5,6 +5,8 @@
 #include "cmd/divvy/gpus/displaced_bookings.h"
 #include "cmd/divvy/gpus/drain_before_pool_move.h"
 #include "cmd/divvy/gpus/gpu_inventory.h"
+#include "core/gpu/unmanaged/outside_users.h"
+#include "core/messages/mig_obstacle.h"
 #include "client/render/gpus_view.h"
 #include "client/render/table.h"
 
@@ -168,6 +170,23 @@ static int check_value(const struct session *s, bool is_pool, const char *word)
     return r < 0 ? subcommand_usage_error(s, "%s", e.text) : STATUS_OK;
 }
 
+/* One warning for the whole command, and none if it has left no GPU and no work to others. */
+static void warn_of_side_effect(struct client *c)
+{
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    bool others = false, may_enable = false;
+    (void)client_inventory(c, &inv, NULL); /* the change itself has succeeded */
+    for (size_t i = 0; i < inv.gpu_count; i++) {
+        const struct inventory_gpu *g = &inv.gpus[i];
+        bool sliceable = g->gpu.mig_capable && gpu_mode_allows_slices(g->mode);
+        may_enable |= g->pool == POOL_QUEUE && sliceable && !g->gpu.mig_now;
+        others |= gpu_is_left_to_others(g) || gpu_has_outside_work(&g->gpu);
+    }
+    if (others && may_enable)
+        subcommand_note("a job that gets a slice enables MIG, and %s. Mode whole prevents that",
+                        mig_side_effect(inv.driver_version));
+}
+
 static int show_now(const struct session *s)
 {
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
@@ -213,6 +232,8 @@ static int run_pool_or_mode(struct session *s, int argc, char **argv, bool is_po
         int one = change_list(s, c, call.words[i], is_pool, word);
         status = status == STATUS_OK ? one : status;
     }
+    if (c && status == STATUS_OK && text_same(word, "queue"))
+        warn_of_side_effect(c);
     if (c && !call.when_free)
         displaced_bookings_warn(c, NULL);
     /* Show the result on a terminal; scripts use the exit status. */

@@ -23,7 +23,7 @@
 #define USER_UID_MAX 65533u
 #define CONFIG_MAX (1u << 20)
 
-#define FILES 12u
+#define FILES 13u
 
 /*
  * All files are read before any name is replaced, because one file can reveal a name used in
@@ -249,7 +249,7 @@ static void add_config(const struct session *s, struct bundle *b)
     static const char *const keys[] = { "gpus",      "cards",       "mode_hold",   "mode_services",
                                         "isolation", "driver_root", "nvml",        "cgroup_root",
                                         "cdi",       "docker",      "task_limits", "node",
-                                        "launch" };
+                                        "launch",    "adaptive_mig" };
     auto_free char *root = client_root(s->root);
     auto_free char *path = file_under(root, "/etc/divvy/divvy.yaml");
     auto_free char *text = NULL;
@@ -322,7 +322,7 @@ static int write_out(const struct session *s, const char *path, const struct tex
 }
 
 int doctor_bundle(const struct session *s, const char *path, const struct facts *f,
-                  const struct findings *found, json_t *take_checks)
+                  const struct findings *found, json_t *take_checks, json_t *mig_trials)
 {
     struct bundle b = { .masks = ANONYMIZER_INIT };
     AUTO(text) struct text tar = TEXT_INIT;
@@ -330,6 +330,8 @@ int doctor_bundle(const struct session *s, const char *path, const struct facts 
     add_json(&b, "findings.json", findings_json(found));
     if (take_checks)
         add_json(&b, "verify.json", take_checks);
+    if (json_array_size(mig_trials))
+        add_json(&b, "mig.json", json_incref(mig_trials));
     add_machine(&b, f);
     add_host(&b, f);
     add_json(&b, "driver.json", inventory_to_json(&f->inv));

@@ -27,8 +27,9 @@ void doctor_collect(const struct session *s, struct facts *ret);
 /*
  * Writes a tar archive to `path`, which must not exist; "-" is standard output. Prints why it
  * failed, and returns the exit status. `take_checks` are the results of `divvy verify`, or NULL.
+ * `mig_trials` is an array of its observations of MIG mode changes, or NULL.
  */
 int doctor_bundle(const struct session *s, const char *path, const struct facts *f,
-                  const struct findings *found, json_t *take_checks);
+                  const struct findings *found, json_t *take_checks, json_t *mig_trials);
 
 #endif

@@ -104,10 +104,9 @@ static bool answers_yes(void)
     return fgets(answer, sizeof answer, stdin) && (answer[0] == 'y' || answer[0] == 'Y');
 }
 
-static bool confirm_pool_off(void)
+static bool confirm_question(const char *question)
 {
-    (void)fprintf(stderr, "All GPUs are in pool off. The idle ones will be tested, partitioned and "
-                          "restored. Continue? [y/N] ");
+    (void)fprintf(stderr, "%s [y/N] ", question);
     return answers_yes();
 }
 
@@ -200,7 +199,7 @@ int subcommand_verify(struct session *s, int argc, char **argv)
         return status;
     if (call.all)
         return verify_all(s, c, call.record,
-                          call.yes || isatty(STDIN_FILENO) != 1 ? NULL : confirm_pool_off);
+                          call.yes || isatty(STDIN_FILENO) != 1 ? NULL : confirm_question);
     if (!call.first)
         return verify(s, c, &call);
     return call.gpu ? try_first(s, c, &call, gpu) : try_untested(s, c, &call);

@@ -14,7 +14,9 @@
 #include "cmd/divvy/verify/verify_summary.h"
 #include "cmd/divvy/verify/verify_torch.h"
 #include "core/gpu/unmanaged/unmanaged_process.h"
+#include "core/gpu/unmanaged/outside_users.h"
 #include "core/health/cuda_start.h"
+#include "core/messages/mig_obstacle.h"
 
 #define BUNDLE_STEM "divvy-verify"
 
@@ -24,6 +26,7 @@ struct run {
     struct facts facts;            /* as they were at the start */
     bool new_host;                 /* every GPU is in pool off */
     struct verify_finding skipped; /* why GPUs were not tested */
+    json_t *mig_trials;            /* an array; see host/driver/recording/mig_trial.h */
     char **without_cuda;           /* UUIDs of the GPUs on which CUDA did not start */
 };
 
@@ -34,6 +37,7 @@ static void run_done(struct run *r)
     facts_done(&r->facts);
     verify_finding_done(&r->skipped);
     strv_free(r->without_cuda);
+    json_decref(r->mig_trials);
 }
 
 /* ---- choosing GPUs ---- */
@@ -234,7 +238,21 @@ static void test_pair(struct run *r)
 
 /* ---- the whole run ---- */
 
-static void record_leads(struct run *r)
+static json_t *begin_mig_trial(struct run *r, const struct gpu *c)
+{
+    json_t *facts = json_object();
+    uint64_t busy = 0;
+    for (size_t i = 0; i < r->facts.inv.gpu_count; i++)
+        busy += r->facts.inv.gpus[i].gpu.process_count > 0;
+    json_put_u64(facts, "gpu", c->ordinal);
+    json_put_u64(facts, "other_gpus_in_use", busy);
+    json_put_bool(facts, "persistenced", facts_is_running(&r->facts, "nvidia-persiste"));
+    json_add(r->mig_trials, facts);
+    return facts;
+}
+
+/* `tasks` has an entry for each GPU. The second pass, with `trials`, uses the results of the first. */
+static void record_leads(struct run *r, struct record_task *tasks, bool trials)
 {
     const struct inventory *inv = &r->facts.managed;
     struct verify_finding *all = r->report.findings;
@@ -246,14 +264,20 @@ static void record_leads(struct run *r)
         if (!own || best_gpu(r, inv, c, NULL) != c || verify_other_jobs_pending(&r->v, NULL))
             continue;
         const char *why = verify_record_obstacle(&r->facts, &own->gpu);
+        bool can_enable = !why && own->gpu.mig_capable && !own->gpu.mig_now;
+        if (trials && (!can_enable || all[VERIFY_RESTORED].broken))
+            continue;
+        tasks[i].keeps_mode = r->v.keeps_mode;
+        tasks[i].kernel = &all[VERIFY_KERNEL];
+        tasks[i].trial = trials ? begin_mig_trial(r, &own->gpu) : NULL;
         int code = why ? 0 : verify_loan_register(r->v.client, gpu, true, &e);
         if (!why && code == 0) {
-            code = verify_record_gpu(r->v.session, &r->facts, &own->gpu, &all[VERIFY_KERNEL], &e);
+            code = verify_record_gpu(r->v.session, &r->facts, &own->gpu, &tasks[i], &e);
             (void)verify_loan_register(r->v.client, gpu, false, NULL); /* or at exit */
         }
         if (code == -ENOTRECOVERABLE)
             verify_finding_record(&all[VERIFY_RESTORED], VERIFY_BROKEN, e.text);
-        else if (why || code < 0)
+        else if (!trials && (why || code < 0))
             subcommand_note("the bundle has only a snapshot of gpu%u: %s", gpu, why ? why : e.text);
     }
 }
@@ -287,8 +311,10 @@ static int test_everything(struct run *r, struct err *e)
 {
     const struct inventory *inv = &r->facts.managed;
     int code = 0;
-    record_leads(r);
+    auto_free struct record_task *tasks = mem_new((inv->gpu_count + 1) * sizeof *tasks);
+    record_leads(r, tasks, false);
     doctor_bundle_stop_recording(); /* divvy-sim conform repeats only what came before */
+    record_leads(r, tasks, true);
     for (size_t i = 0; i < inv->gpu_count && code == 0 && !interrupt_sleep(0); i++)
         code = test_gpu(r, &inv->gpus[i], e);
     if (code < 0 || interrupt_sleep(0))
@@ -321,9 +347,29 @@ static bool has_idle_gpu(const struct run *r)
     return false;
 }
 
-int verify_all(const struct session *s, struct client *c, const char *path, bool (*confirm)(void))
+/* Says what MIG does to other programs, if there may be any. False: the user declines. */
+static bool announce_mig(const struct run *r, bool (*confirm)(const char *question))
 {
-    AUTO(run) struct run r = { .facts = FACTS_INIT };
+    const struct inventory *inv = &r->facts.managed;
+    bool enables = false, others = false, work = false;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        enables |= !obstacle(r, c) && c->gpu.mig_capable && !c->gpu.mig_now;
+        others |= gpu_is_left_to_others(c);
+        work |= gpu_has_outside_work(&c->gpu);
+    }
+    if (!enables || !(others || work))
+        return true;
+    subcommand_note("this test enables MIG, and %s", mig_side_effect(inv->driver_version));
+    if (!work || !confirm)
+        return true;
+    return confirm("Programs run outside the queue now. Enable MIG anyway?");
+}
+
+int verify_all(const struct session *s, struct client *c, const char *path,
+               bool (*confirm)(const char *question))
+{
+    AUTO(run) struct run r = { .facts = FACTS_INIT, .mig_trials = json_array() };
     AUTO(findings) struct findings found = FINDINGS_INIT;
     auto_free char *bundle = path ? text_dup(path) : new_bundle_path();
     struct err e = ERR_INIT;
@@ -334,7 +380,14 @@ int verify_all(const struct session *s, struct client *c, const char *path, bool
     doctor_collect(s, &r.facts);
     doctor_diagnose(&r.facts, &found);
     r.new_host = is_new_host(&r.facts.managed);
-    if (r.new_host && has_idle_gpu(&r) && confirm && !confirm())
+    r.v.keeps_mode = !announce_mig(&r, confirm);
+    const char *question =
+        r.v.keeps_mode
+            ? "All GPUs are in pool off. The idle ones will be tested and restored. Continue?"
+            : "All GPUs are in pool off. The idle ones will be tested, partitioned and restored. "
+              "Continue?";
+    bool uses_pool_off = r.new_host && has_idle_gpu(&r);
+    if (uses_pool_off && confirm && !confirm(question))
         return STATUS_REFUSED;
     if (!r.facts.managed.gpu_count)
         verify_finding_record(&r.skipped, VERIFY_NOT_PROVED, "divvyd lists no GPU");
@@ -352,7 +405,8 @@ int verify_all(const struct session *s, struct client *c, const char *path, bool
     }
     r.report.bundle = bundle;
     int status = verify_report_print(s, &r.report);
-    int written = doctor_bundle(s, bundle, &r.facts, &found, verify_report_checks(s, &r.report));
+    int written = doctor_bundle(s, bundle, &r.facts, &found, verify_report_checks(s, &r.report),
+                                r.mig_trials);
     if (!s->json)
         verify_summary_print(&r.facts, &r.report);
     return written == STATUS_OK ? status : written;

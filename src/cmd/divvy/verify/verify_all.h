@@ -15,9 +15,10 @@
 
 /*
  * `path` is the bundle to write; NULL: a new file in the current directory. `confirm` is asked
- * before GPUs in pool off are used, unless it is NULL. Prints the results and returns the exit
+ * before GPUs in pool off are used, and before MIG is enabled beside outside work, unless it is NULL. Prints the results and returns the exit
  * status.
  */
-int verify_all(const struct session *s, struct client *c, const char *path, bool (*confirm)(void));
+int verify_all(const struct session *s, struct client *c, const char *path,
+               bool (*confirm)(const char *question));
 
 #endif

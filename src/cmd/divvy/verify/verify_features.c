@@ -226,6 +226,9 @@ bool verify_features_gpu(struct verify_client *v, struct verify_loan *l,
     if (!c->gpu.mig_capable) {
         note_inapplicable(&all[VERIFY_SLICE], l->gpu, "it has no MIG");
         note_inapplicable(&all[VERIFY_SESSION], l->gpu, "it has no MIG");
+    } else if (v->keeps_mode && !c->gpu.mig_now) {
+        note(&all[VERIFY_SLICE], VERIFY_NOT_PROVED, l->gpu, "you chose not to enable MIG");
+        note(&all[VERIFY_SESSION], VERIFY_NOT_PROVED, l->gpu, "you chose not to enable MIG");
     } else if (!interrupt_sleep(0)) {
         test_partitioned(v, l, all);
     }

@@ -23,6 +23,7 @@ struct verify_client {
     char *qos;           /* the lowest-priority QOS; NULL: the default */
     uint32_t second_gpu; /* the other GPU of a request for two */
     bool partition;      /* --first: fill an empty GPU with slices, and remove them afterwards */
+    bool keeps_mode;     /* --all: the user has declined to enable MIG */
     bool has_torch;      /* --all: the user's Python has PyTorch */
     bool runs_torch;     /* the next job is that of verify_torch.h */
     bool shim;           /* --shim: test the CUDA shim even if the site has it off */

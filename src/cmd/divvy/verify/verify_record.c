@@ -10,8 +10,11 @@
 #include "cmd/divvy/verify/verify_job.h"
 #include "cmd/divvy/verify/verify_report.h"
 #include "core/gpu/unmanaged/unmanaged_process.h"
-#include "host/driver/recording/exercise_gpu.h"
+#include "host/driver/recording/mig_trial.h"
 
+#define RELEASE_PATH "/v1/driver/release"
+#define RELEASE_TRIES 1500
+#define RELEASE_STEP_US 20000
 #define LOCK_TRIES 100
 #define LOCK_STEP_NS 100000000L
 
@@ -85,29 +88,59 @@ int verify_take_lock(const struct gpu *c, bool wait, struct gpu_lock *ret, struc
     }
 }
 
+/* Without divvyd, or with one that is too old for this, the driver decides. */
+static void release_daemon(const void *session, bool release)
+{
+    const struct session *s = session;
+    AUTO_PTR(client_close) struct client *client = NULL;
+    AUTO(inventory) struct inventory reopened = { .gpus = NULL };
+    auto_json json_t *answer = NULL;
+    if (client_open(s->root, &client, NULL) < 0)
+        return;
+    if (!release) {
+        if (client_delete(client, RELEASE_PATH, NULL) == 0)
+            (void)client_refresh_inventory(client, &reopened, NULL); /* it only waits for that */
+        return;
+    }
+    for (int tries = 0; tries < RELEASE_TRIES; tries++) {
+        if (client_post(client, RELEASE_PATH, NULL, &answer, NULL) != -EBUSY)
+            return;
+        (void)usleep(RELEASE_STEP_US); /* the mode must be restored after a signal too */
+    }
+}
+
 static int survey(const struct session *session, const struct gpu *c, bool wait,
-                  struct verify_finding *kernel, struct err *e)
+                  struct record_task *task, struct err *e)
 {
     AUTO(gpu_lock) struct gpu_lock lock = GPU_LOCK_INIT;
     AUTO_PTR(driver_close) struct driver *d = NULL;
     auto_free char *probe = installation_path(INSTALLED_BIN, "divvy-probe");
-    const struct survey s = {
-        .probe = probe, .index = c->index, .ordinal = c->ordinal, .stop = &interrupted
-    };
+    const struct survey s = { .probe = probe,
+                              .index = c->index,
+                              .ordinal = c->ordinal,
+                              .stop = &interrupted,
+                              .keeps_mode = task->keeps_mode,
+                              .release_daemon = release_daemon,
+                              .arg = session };
     struct survey_result result = { .refusal = ERR_INIT };
     int r = verify_take_lock(c, wait, &lock, e);
     if (r == 0)
         r = gpu_inventory_open_driver(session, &d, e);
     interrupt_defer(false);
-    if (r == 0)
+    if (r == 0 && task->trial)
+        r = mig_trial_run(d, &s, c, task->full.units ? &task->full : NULL, task->trial, e);
+    else if (r == 0)
         r = survey_run(d, &s, &result, e);
     interrupt_defer(true);
+    if (task->trial)
+        return r;
+    task->full = result.full;
     if (r == 0 && !interrupted)
         subcommand_note("recorded gpu%u (%s) with %u MIG profiles%s%s", c->ordinal,
                         c->gpu_model.name, result.profiles, result.refusal.code ? "; " : "",
                         result.refusal.text);
     if (result.kernel.code)
-        verify_finding_record(kernel, VERIFY_BROKEN, result.kernel.text);
+        verify_finding_record(task->kernel, VERIFY_BROKEN, result.kernel.text);
     return r;
 }
 
@@ -124,19 +157,19 @@ static int set_pool(const struct session *s, const struct gpu *c, const char *po
 }
 
 int verify_record_gpu(const struct session *s, const struct facts *f, const struct gpu *c,
-                      struct verify_finding *kernel, struct err *e)
+                      struct record_task *task, struct err *e)
 {
     const struct inventory_gpu *managed = inventory_gpu_by_uuid(&f->managed, c->uuid);
     struct err why = ERR_INIT;
     if (!managed || managed->pool != POOL_QUEUE)
-        return survey(s, c, false, kernel, e);
+        return survey(s, c, false, task, e);
     int r = set_pool(s, c, "off", e);
     if (r < 0)
         return r;
     subcommand_note(
         "gpu%u leaves the queue; if this command is killed, run: divvy pool gpu%u queue",
         c->ordinal, c->ordinal);
-    r = survey(s, c, true, kernel, e);
+    r = survey(s, c, true, task, e);
     if (set_pool(s, c, "queue", &why) < 0)
         return err_set(e, -ENOTRECOVERABLE, "gpu%u is still in pool off: %s", c->ordinal, why.text);
     return r;
@@ -163,9 +196,10 @@ int verify_record(const struct session *s, const struct record_request *request)
     interrupt_catch();
     interrupt_defer(true);
     for (size_t i = 0; i < chosen.count && r == 0 && !interrupt_sleep(0); i++)
-        r = verify_record_gpu(s, &f, chosen.gpus[i], &kernel, &e);
-    int status =
-        interrupt_sleep(0) ? 128 + interrupted : doctor_bundle(s, request->path, &f, &found, NULL);
+        r = verify_record_gpu(s, &f, chosen.gpus[i], &(struct record_task){ .kernel = &kernel },
+                              &e);
+    int status = interrupt_sleep(0) ? 128 + interrupted
+                                    : doctor_bundle(s, request->path, &f, &found, NULL, NULL);
     for (size_t i = 0; kernel.broken && kernel.broken[i]; i++)
         subcommand_note("%s", kernel.broken[i]);
     if (r < 0)

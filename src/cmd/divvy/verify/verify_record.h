@@ -28,12 +28,20 @@ int verify_record(const struct session *s, const struct record_request *request)
 int verify_record_check_path(const char *path, struct err *e);
 /* Why this GPU of `f->inv` must not be surveyed, or NULL. */
 const char *verify_record_obstacle(const struct facts *f, const struct gpu *c);
+
+struct record_task {
+    bool keeps_mode;               /* MIG must not be enabled */
+    struct verify_finding *kernel; /* gets a kernel that fails */
+    struct profile full;           /* set by a survey: see struct survey_result */
+    json_t *trial;                 /* if set, gets the facts of mig_trial.h instead of a survey */
+};
+
 /*
- * Surveys it, and records a kernel that fails in `kernel`. Signals must be deferred
+ * Surveys it. Signals must be deferred
  * (client/command/interrupt.h). -ENOTRECOVERABLE: the GPU is not as it was.
  */
 int verify_record_gpu(const struct session *s, const struct facts *f, const struct gpu *c,
-                      struct verify_finding *kernel, struct err *e);
+                      struct record_task *task, struct err *e);
 /* Takes the GPU's lock. With `wait`, allows for divvyd to release a GPU that left the queue. */
 int verify_take_lock(const struct gpu *c, bool wait, struct gpu_lock *ret, struct err *e);
 

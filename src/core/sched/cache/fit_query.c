@@ -48,8 +48,11 @@ static uint64_t terms_key(struct share_terms t)
 static uint64_t compute_signature(const struct inventory *inv, const struct request *r)
 {
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
-    uint64_t h = hash_mix(hash_mix(r->kind, r->count),
-                          (uint64_t)(r->spread | r->or_7g << 1 | r->together << 2));
+    uint64_t h =
+        hash_mix(hash_mix(r->kind, r->count),
+                 (uint64_t)(r->spread | r->or_7g << 1 | r->together << 2 | r->adaptive << 3));
+    if (r->adaptive)
+        h = hash_mix(h, r->mem_min_bytes); /* a full-size slice has less memory than its GPU */
     for (size_t i = 0; i < inv->gpu_count; i++) {
         bool share = sharing_can_serve(&inv->gpus[i], r);
         if (share)

@@ -161,6 +161,7 @@ static uint64_t capacity_digest(const struct inventory *inv)
                                c->reconfig_paused,
                                c->mig_mode_blocked,
                                c->mig_refused,
+                               c->mig_disturbs,
                                c->has_layout,
                                c->shim_available,
                                c->outside_busy,

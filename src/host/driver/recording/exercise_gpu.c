@@ -212,6 +212,8 @@ static int try_profile(struct survey_state *w, const struct profile *p, struct e
     int r = usable ? driver_step(w->d, &s, &s, e) : 0;
     s.kind = STEP_GI_DESTROY;
     w->result.profiles += usable;
+    if (usable && !w->result.full.units && p->units == w->gpu->gpu_model.units)
+        w->result.full = *p;
     return r < 0 ? r : driver_step(w->d, &s, &s, e);
 }
 
@@ -225,19 +227,33 @@ static int try_profiles(struct survey_state *w, struct err *e)
     return r;
 }
 
+/* divvyd monitors the GPU, which would block the change. */
+static int survey_change_mode(struct driver *d, const struct survey *s, struct mig_step *step,
+                              struct err *e)
+{
+    s->release_daemon(s->arg, true);
+    int r = driver_step(d, step, step, e);
+    s->release_daemon(s->arg, false);
+    return r;
+}
+
 static int try_with_mig_enabled(struct survey_state *w, struct err *e)
 {
+    struct err why = ERR_INIT;
     struct mig_step s;
     mig_step_init(&s, STEP_MIG_ON, w->gpu);
     begin_phase(w, "enable", "MIG");
-    int r = try_step(w, &s, STEP_MIG_ON) ? try_profiles(w, e) : 0;
+    bool enabled = survey_change_mode(w->d, w->s, &s, &why) == 0;
+    if (!enabled)
+        note_refusal(w, &why);
+    int r = enabled ? try_profiles(w, e) : 0;
     begin_phase(w, "disable", "MIG");
     if (r == 0)
         r = refresh(w, e);
     if (r < 0 || (!w->gpu->mig_now && !w->gpu->mig_pending))
         return r;
     s.kind = STEP_MIG_OFF; /* also withdraws a mode that is only pending */
-    return driver_step(w->d, &s, &s, e);
+    return survey_change_mode(w->d, w->s, &s, e);
 }
 
 bool survey_spares_vgpus(const struct gpu *c)
@@ -274,7 +290,7 @@ int survey_run(struct driver *d, const struct survey *s, struct survey_result *r
         r = try_profiles(&w, e);
     } else {
         run_probe(&w, w.gpu->uuid, "");
-        r = w.gpu->mig_capable && !*s->stop ? try_with_mig_enabled(&w, e) : 0;
+        r = w.gpu->mig_capable && !s->keeps_mode && !*s->stop ? try_with_mig_enabled(&w, e) : 0;
     }
     if (r < 0)
         return err_wrap(e, -ENOTRECOVERABLE, "gpu%u was not restored (see divvy gpus)", s->ordinal);

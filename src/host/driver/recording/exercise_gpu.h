@@ -16,12 +16,17 @@ struct survey {
     uint32_t index;           /* NVML's */
     uint32_t ordinal;         /* for messages */
     const volatile int *stop; /* checked between profiles */
+    bool keeps_mode;          /* MIG is not enabled */
+    /* Makes divvyd close the GPUs for a mode change, or open them again. */
+    void (*release_daemon)(const void *arg, bool release);
+    const void *arg;
 };
 
 struct survey_result {
-    uint32_t profiles;  /* created and destroyed */
-    struct err refusal; /* the first one; a refusal is a result, not a failure */
-    struct err kernel;  /* the first kernel that failed or computed a wrong result */
+    uint32_t profiles;   /* created and destroyed */
+    struct profile full; /* the first of them that spans the GPU; units 0: none */
+    struct err refusal;  /* the first one; a refusal is a result, not a failure */
+    struct err kernel;   /* the first kernel that failed or computed a wrong result */
 };
 
 /* True if the GPU has vGPUs, or VFs on which another program may create one at any time. */

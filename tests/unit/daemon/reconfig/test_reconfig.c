@@ -81,9 +81,8 @@ void driver_workers_refresh(struct driver_workers *c)
     (void)c;
 }
 
-void driver_workers_release(struct driver_workers *c, bool stay)
+void driver_workers_release(struct driver_workers *c)
 {
-    (void)stay;
     (void)c;
     around.releases++;
 }

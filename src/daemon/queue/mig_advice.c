@@ -1,0 +1,184 @@
+#include "daemon/queue/mig_advice.h"
+
+#include <inttypes.h>
+
+#include "core/messages/mig_obstacle.h"
+#include "core/plan/fixed_mode.h"
+#include "daemon/daemon.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/jobs/notes/notes.h"
+
+/* A blocker that was found a moment ago may be a short query, so placement still waits for it. */
+enum blockers_counted { LASTING_BLOCKERS, ALL_BLOCKERS };
+
+static void add_options(struct text *t, const struct request *r)
+{
+    if (r->kind == REQUEST_GPUS)
+        text_addf(t, "--gpus %u", r->count);
+    else
+        text_addf(t, "--gpu-mem %" PRIu64 "G", r->mem_bytes >> 30);
+    if (request_tasks(r) > 1)
+        text_addf(t, " --tasks %u", r->count);
+    if (r->gpu[0])
+        text_addf(t, " --gpu-type %s", r->gpu);
+}
+
+static char *warn_fixed_mode(const struct inventory *inv, const struct request *r)
+{
+    struct text t = TEXT_INIT;
+    struct request instead;
+    const struct inventory_gpu *c = fixed_mode_blocks(inv, r, &instead);
+    if (!c)
+        return NULL;
+    text_addf(&t, "warning: this job cannot start until MIG can be changed on gpu%u: %s. ",
+              c->gpu.ordinal, mig_fixed_cause(c));
+    if (instead.kind != REQUEST_NOTHING) {
+        text_add(&t, "This request would work: ");
+        add_options(&t, &instead);
+    } else if (c->mode == MODE_AUTO) {
+        text_add(&t, "'divvy gpus' shows what is available");
+    } else {
+        text_addf(&t, "An operator can run 'divvy mode gpu%u auto' to use the GPU as it is",
+                  c->gpu.ordinal);
+        if (r->kind == REQUEST_SLICES && !c->gpu.mig_now)
+            text_add(&t, ", for jobs with --gpu-mem in place of --slice");
+    }
+    return text_take(&t);
+}
+
+/* The daemon's inventory anticipates running MIG changes, also one that an obstacle will stop. */
+static struct inventory_gpu *gpus_in_observed_mode(const struct daemon *d,
+                                                   enum blockers_counted counted)
+{
+    const struct inventory *inv = gpus_cached_inventory(d);
+    struct inventory_gpu *gpus = mem_new((inv->gpu_count + 1) * sizeof *gpus);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        struct inventory_gpu *c = &gpus[i];
+        *c = inv->gpus[i];
+        c->mig_stuck |= counted == ALL_BLOCKERS && c->mig_mode_blocked;
+        const struct gpu_record *m =
+            inventory_mig_mode_is_fixed(c) ? gpus_find(d, c->gpu.uuid) : NULL;
+        if (m && m->last.mig_now != c->gpu.mig_now) {
+            c->gpu.mig_now = c->gpu.mig_pending = m->last.mig_now;
+            c->gpu.slice_count = 0;
+        }
+    }
+    return gpus;
+}
+
+static bool has_blocked_mode(const struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inv->gpus[i].mig_mode_blocked || inventory_mig_mode_is_fixed(&inv->gpus[i]))
+            return true;
+    return false;
+}
+
+typedef char *advice_fn(const struct inventory *inv, const struct request *r);
+
+static char *advise(const struct daemon *d, const struct request *r, enum blockers_counted counted,
+                    advice_fn *word)
+{
+    struct inventory observed = *gpus_cached_inventory(d);
+    if (!has_blocked_mode(&observed)) /* the copy is too costly for every submission */
+        return NULL;
+    auto_free struct inventory_gpu *gpus = gpus_in_observed_mode(d, counted);
+    struct request accepted = *r;
+    accepted.adaptive = d->config.adaptive_mig && r->count == 1 && !r->no_mig;
+    observed.gpus = gpus;
+    return word(&observed, &accepted);
+}
+
+char *mig_advice_warn_fixed(const struct daemon *d, const struct request *r)
+{
+    return advise(d, r, LASTING_BLOCKERS, warn_fixed_mode);
+}
+
+static char *alternative(const struct inventory *inv, const struct request *r)
+{
+    struct text t = TEXT_INIT;
+    struct request instead;
+    if (!fixed_mode_blocks(inv, r, &instead) || instead.kind == REQUEST_NOTHING)
+        return NULL;
+    add_options(&t, &instead);
+    text_add(&t, " (no change of MIG mode)");
+    return text_take(&t);
+}
+
+char *mig_advice_alternative(const struct daemon *d, const struct request *r)
+{
+    return advise(d, r, ALL_BLOCKERS, alternative);
+}
+
+/* ---- the effect on others ---- */
+
+static bool insists_on_slices(const struct daemon *d, const struct request *r)
+{
+    if (r->kind != REQUEST_BY_SIZE)
+        return r->kind == REQUEST_SLICES;
+    return r->exact || r->count > 1 || d->config.gpu_mem == CONFIG_GPU_MEM_SMALLEST;
+}
+
+static bool may_get_slice_on(const struct job *j, const struct inventory_gpu *c)
+{
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    if (!j->attempt)
+        return insists_on_slices(j->daemon, &j->request) &&
+               request_fits_gpu(&j->request, &c->gpu, fits);
+    const struct placement *p = &j->attempt->place;
+    for (size_t i = 0; i < p->count; i++)
+        if (p->items[i].kind == ALLOCATION_SLICE && p->items[i].ordinal == c->gpu.ordinal)
+            return true;
+    return false;
+}
+
+static char *warn_side_effect(const struct daemon *d, const struct job *j)
+{
+    const struct inventory *inv = gpus_cached_inventory(d);
+    if (!d->config.adaptive_mig || j->request.kind == REQUEST_GPUS)
+        return NULL;
+    for (const struct inventory_gpu *c = inv->gpus; c < inv->gpus + inv->gpu_count; c++) {
+        bool on_demand = c->pool == POOL_QUEUE && c->mode == MODE_AUTO;
+        if (on_demand && c->mig_disturbs && may_get_slice_on(j, c))
+            return text_fmt("warning: this job uses MIG, and %s",
+                            mig_side_effect(inv->driver_version));
+    }
+    return NULL;
+}
+
+static void append(char **note, char *take_sentence)
+{
+    auto_free char *sentence = take_sentence;
+    if (!sentence)
+        return;
+    auto_free char *before = *note;
+    *note = before ? text_fmt("%s. %s", before, sentence) : take_ptr(sentence);
+}
+
+void mig_advice_note_submitted(const struct daemon *d, uint64_t id, char **note)
+{
+    const struct job *j = jobs_find(d, id);
+    if (!j)
+        return;
+    auto_free char *already_said = mig_advice_warn_fixed(d, &j->request);
+    if (!j->attempt && !already_said)
+        append(note, advise(d, &j->request, ALL_BLOCKERS, warn_fixed_mode));
+    append(note, warn_side_effect(d, j));
+}
+
+void mig_advice_note_placed(const struct job *j)
+{
+    const struct placement_item *item = j->attempt->place.items;
+    if (j->request.kind != REQUEST_GPUS || j->request.or_7g || j->request.auto_mem)
+        return;
+    const struct inventory_gpu *c = inventory_gpu(gpus_cached_inventory(j->daemon), item->ordinal);
+    if (!c || item->kind != ALLOCATION_SLICE)
+        return;
+    auto_free char *text = text_fmt(
+        "this job got the full-size slice %s, because gpu%u cannot leave MIG mode: %s. The slice "
+        "can be slower than the GPU, and has no graphics or NCCL; to wait for a whole GPU, add "
+        "--exact",
+        item->profile, item->ordinal, mig_fixed_cause(c));
+    job_add_note(j, (struct job_note){ .text = text, .topic = "mig" });
+}

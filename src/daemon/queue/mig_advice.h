@@ -1,0 +1,23 @@
+/*
+ * mig_advice.h - tells a job's owner how the MIG mode affects the job, and the job other people.
+ *
+ * The caller frees the returned texts, which are NULL if there is nothing to say.
+ */
+#ifndef DIVVY_DAEMON_QUEUE_MIG_ADVICE_H
+#define DIVVY_DAEMON_QUEUE_MIG_ADVICE_H
+
+#include "core/gpu/gpu_request.h"
+
+struct daemon;
+struct job;
+
+/* A warning that the request waits for a mode change which has been blocked for some time. */
+char *mig_advice_warn_fixed(const struct daemon *d, const struct request *r);
+/* The options of the closest request that needs no blocked change. */
+char *mig_advice_alternative(const struct daemon *d, const struct request *r);
+/* After the new job's first scheduling cycle: appends what that has shown to *note (or NULL). */
+void mig_advice_note_submitted(const struct daemon *d, uint64_t id, char **note);
+/* Gives a job that has just been placed a note if it got a slice in place of a whole GPU. */
+void mig_advice_note_placed(const struct job *j);
+
+#endif
