@@ -431,6 +431,7 @@ class Lab:
         for job in jobs:
             shown = self.shown(job)
             job.told, job.attempts = shown.get("state", ""), shown.get("attempt") or 0
+            job.notes = "\n".join(note["text"] for note in shown.get("notes", []))
         for work in record.work:
             work.output = self._output(work)
         record.log += self.box.divvy.said()

@@ -210,6 +210,11 @@ def notices(record: Record, work: Work, job_id: int) -> list[str]:
     return [sentence for sentence in re.findall(r"^divvy: (.*)", output, re.MULTILINE) if sentence in logged]
 
 
+def _is_named_in_a_note(record: Record, child: Job, run: Run) -> bool:
+    """That is enough for a leftover process without GPU memory. Notes describe the latest attempt."""
+    return not child.gpu_mib and run is child.runs[-1] and "other processes" in record.jobs[child.child_of].notes
+
+
 def every_stop_is_explained(record: Record) -> Iterator[Finding]:
     """SIGTERM comes first and leaves time to save, except where the kernel enforces --mem."""
     explained: dict[tuple[str, int], int] = {}
@@ -218,6 +223,8 @@ def every_stop_is_explained(record: Record) -> Iterator[Finding]:
             kind = "killed without SIGTERM" if run.sigterm == inf else "killed while it saved"
             yield Finding(kind, work.name, run.start, run.stopped)
         if why in ("fault", "command"):
+            continue
+        if why == "leftover" and _is_named_in_a_note(record, work, run):
             continue
         key = work.name, run.job_id
         explained[key] = explained.get(key, 0) + 1

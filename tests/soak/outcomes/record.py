@@ -65,6 +65,7 @@ class Job(Work):
     label: str = ""  # of a sweep's task, such as 7_2
     told: str = ""  # the state that Divvy shows in the end
     attempts: int = 0  # likewise
+    notes: str = ""  # likewise
 
     @property
     def runs_once(self) -> bool:
