@@ -77,3 +77,28 @@
   replace:
     - [test_reference_servers, 'name.startswith("NVIDIA A100-SXM4-80GB MIG ")', 'name.startswith("NVIDIA A100-SXM4-80GB")']
     - [test_reference_servers, 'name.endswith("g.40gb")', 'name.endswith("80GB")']
+
+- class: corrected
+  cause: A small idle process outside the queue no longer holds its GPU.
+  replace:
+    - [test_gpus_without_mig, '== ["gpu1", "gpu0", "gpu1", "gpu0"]', '== ["gpu1", "gpu0", "gpu0", "gpu1"]']
+    - [test_gpu_mem_auto, '== ["gpu0/shared.22gb"]', '== ["gpu0"]']
+    - [test_why, '[PROBE, "--seconds", "60"], env=machine.env) as stranger', '[PROBE, "--mem", "20G", "--seconds", "60"], env=machine.env) as stranger']
+    - [test_metrics, 'Popen([harness.PROGRAMS / "divvy-probe", "--seconds"', 'Popen([harness.PROGRAMS / "divvy-probe", "--mem", "20G", "--seconds"']
+    - [test_openapi, 'Popen(["divvy-probe", "--mem", "1G"', 'Popen(["divvy-probe", "--mem", "20G"']
+    - [test_gpu_use, '"train", "100M", kind="mps"', '"train", "4G", kind="mps"']
+    - [test_compute_admission, 'program("python", "--mem", "2G")', 'program("python", "--mem", "3G")']
+    - [test_gpus_without_mig, 'look(divvy)[0]["shared"]["shares"], "the process', 'look(divvy)[0]["processes"], "the process']
+    - [test_outside_use, '"python3", "--mem", "300M", "--load", "0")', '"python3", "--mem", "4G", "--load", "0")']
+    - [test_outside_use, '"--gpu-mem 22G" in', '"--gpu-mem 19G" in']
+
+- class: corrected
+  cause: A message that the chat refused was lost. It is now retried for minutes, so the test skips the pauses.
+  replace:
+    - [test_notify, '(box.folder / "bin").mkdir()', '(box.folder / "bin").mkdir(); (box.folder / "bin/sleep").symlink_to(shutil.which("true"))']
+
+- class: corrected
+  cause: A message could publish a service's output and mention everybody. It now omits that output and disarms mentions.
+  replace:
+    - [test_notify, 'event="service", service="chat", reason=', 'event="quarantine", slices="gpu0", reason=']
+    - [test_notify, '"service chat has failed" in body and "Bcc: x@', '"gpu0 is quarantined" in body and "Bcc: x＠']
