@@ -497,6 +497,7 @@ static const struct field config_fields[] = {
     { "dominant_charge", read_bool_choice, AT(dominant_charge), .choices = switch_words },
     { "shortest_first", read_bool_choice, AT(shortest_first), .choices = switch_words },
     { "soft_defaults", read_bool_choice, AT(soft_defaults), .choices = switch_words },
+    { "oom_rerun", read_bool_choice, AT(oom_rerun), .choices = switch_words },
     { "services", config_read_services, AT(services) },
     { "bookings", config_read_bookings, AT(bookings) },
     { "unmanaged", config_read_unmanaged, AT(unmanaged), .alias = "strangers" },

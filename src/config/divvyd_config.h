@@ -215,6 +215,7 @@ struct divvyd_config {
     bool confine_containers; /* a job's own docker and podman commands are wrapped; off */
     bool adaptive_mig;       /* MIG mode changes allow for other programs, and are undone; off */
     bool soft_defaults;      /* default limits and GPU shares yield while there is room; off */
+    bool oom_rerun;          /* a share that soon runs out of memory reruns on a whole GPU; off */
     struct config_services services;
     struct config_bookings bookings;
     int bind;    /* enum config_bind */

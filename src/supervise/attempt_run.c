@@ -142,6 +142,8 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
         a->started.output_number = output_claim(s, &s->job.output, &a->session);
     if (r == 0 && s->claim_error)
         a->started.error_number = output_claim(s, &s->job.error, &a->session);
+    if (r == 0 && s->first_line)
+        output_note_add(s, s->first_line);
     if (r == 0)
         a->started.output_start = output_find_start(s);
     if (r == 0)

@@ -381,8 +381,8 @@ static int refuse(const struct job_group *g, const struct limit_excess *x, int64
     return -EDQUOT;
 }
 
-int sched_admit(struct sched *s, const struct inventory *inv, const struct sched_job *job,
-                struct now now, struct reason *ret_why)
+static int admit(struct sched *s, const struct inventory *inv, const struct sched_job *job,
+                 bool is_submission, struct now now, struct reason *ret_why)
 {
     struct fit_query q = { .request = job_group_request(s, job),
                            .requested = node_need_requested(s, job) };
@@ -403,12 +403,24 @@ int sched_admit(struct sched *s, const struct inventory *inv, const struct sched
     sh.node = node_share_of(s, &q.requested);
     short_job_reserve_refresh(s, inv, true);
     struct limit_excess x = { .counter = NULL };
-    if (!job_is_replica(&job->facts))
+    if (is_submission)
         x = limit_counters_check_submit(&sh, job_nominal_us(&job->facts),
                                         job->tasks ? job->tasks : 1, now.boot_us, &frees_us);
     if (!x.counter)
         x = limit_counters_check_possible(&sh);
     return x.counter ? refuse(&sh, &x, frees_us, now, ret_why) : 0;
+}
+
+int sched_admit(struct sched *s, const struct inventory *inv, const struct sched_job *job,
+                struct now now, struct reason *ret_why)
+{
+    return admit(s, inv, job, !job_is_replica(&job->facts), now, ret_why);
+}
+
+bool sched_could_run(struct sched *s, const struct inventory *inv, const struct sched_job *job,
+                     struct now now)
+{
+    return admit(s, inv, job, false, now, NULL) == 0;
 }
 
 size_t sched_bytes(const struct sched *s)

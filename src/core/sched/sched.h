@@ -289,6 +289,9 @@ struct sched_job {
  */
 int sched_admit(struct sched *s, const struct inventory *inv, const struct sched_job *job,
                 struct now now, struct reason *ret_why);
+/* The same without the submission limits, for another request of a job that has been admitted. */
+bool sched_could_run(struct sched *s, const struct inventory *inv, const struct sched_job *job,
+                     struct now now);
 
 /* Adds a pending job. The ID must be new (asserted). */
 void sched_add(struct sched *s, const struct sched_job *job);

@@ -28,6 +28,8 @@ static const char *const likely[] = {
     "find a valid cuDNN algorithm", /* no room for a workspace */
     "unhandled cuda error",         /* NCCL without NCCL_DEBUG */
     "less than desired GPU memory", /* vLLM */
+    "memory for the cache blocks",  /* vLLM, if a neighbor allocates while it starts */
+    "Error in memory profiling",    /* vLLM, if a neighbor frees memory then */
     NULL,
 };
 

@@ -19,6 +19,7 @@
 #include "core/job/start/start_retry.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_faults.h"
+#include "daemon/attempts/oom_rerun.h"
 #include "daemon/attempts/systemd_units.h"
 #include "daemon/attempts/recall_failure.h"
 #include "daemon/gpus/gpus.h"
@@ -86,6 +87,7 @@ static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
     s->uid = j->uid;
     s->gid = j->gid;
     s->user = text_dup(j->user);
+    s->first_line = text_dup(job_rerun_notice(j));
     placement_copy(&j->attempt->place, &s->place);
     s->kill_grace_us = j->attempt->kill_wait_us ? j->attempt->kill_wait_us : d->config.kill_wait_us;
     s->attach_wait_us = ATTACH_WAIT_US;
@@ -265,6 +267,7 @@ static void clear(struct job *j)
         j->attempt->reported_gpu_oom = true;  /* whatever its output says */
         (void)auto_sizing_on_exit(j, &fault); /* a->requeue has the result */
     }
+    bool gets_whole_gpu = oom_rerun_on_exit(j, &fault);
     recall_end_delays(j);
     bool is_retry = !j->attempt->requeue && job_may_retry(j);
     if (is_retry && !fault.count)
@@ -273,6 +276,10 @@ static void clear(struct job *j)
         requeue(j, &fault, is_retry);
     else /* a failed write reloads the state */
         (void)job_transition(j, JOB_EV_CLEARED, fault.count ? &fault : NULL);
+    if (gets_whole_gpu && j->state == JOB_PENDING) { /* the scheduler still has its share */
+        job_dequeue(j);
+        job_enqueue(j);
+    }
 }
 
 static void try_clear(struct job *j)

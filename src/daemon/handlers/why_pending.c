@@ -141,7 +141,7 @@ static void why_smaller(struct daemon *d, const struct job *j, const struct sche
     bool may_share = j->request.count == 1 && j->request.kind != REQUEST_SLICES;
     uint64_t most_gib = 0;
     uint32_t ordinal = 0;
-    if (!lacks_only_room(j, x) || !may_share)
+    if (!lacks_only_room(j, x) || !may_share || job_share_is_replaced(j))
         return;
     for (size_t i = 0; i < inv->gpu_count; i++) {
         uint64_t gib = smaller_share_gib(&inv->gpus[i], j);
@@ -194,9 +194,10 @@ static bool sharing_would_help(const struct daemon *d, const struct inventory_gp
 
 static void why_not_shared(struct daemon *d, const struct job *j, struct why_view *v)
 {
+    struct request wanted = job_effective_request(j);
     const struct inventory *inv = gpus_cached_inventory(d);
     for (size_t i = 0; i < inv->gpu_count; i++)
-        if (sharing_would_help(d, &inv->gpus[i], &j->request)) {
+        if (sharing_would_help(d, &inv->gpus[i], &wanted)) {
             why_view_add(v, "sharing",
                          "gpu%u has enough memory for this job too, but is not shared. On a shared "
                          "GPU, jobs slow each other down and one job's fault can end the others. "
@@ -294,7 +295,8 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
     AUTO(text) struct text asks = TEXT_INIT, summary = TEXT_INIT;
     bool blocked = eligibility_reason(j, &x.reason);
     bool late = !blocked && eligibility_misses_deadline(j, &x, now, &x.reason);
-    request_add_text(&asks, &j->request);
+    struct request wanted = job_effective_request(j);
+    request_add_text(&asks, &wanted);
     format_wait_reason(&summary, j->id, &x.reason, WORDING_RELEASED, now);
     v->summary = handlers_scratch_copy(d, summary.buf);
     jobs_name_array_tasks(d, &x.reason);
@@ -314,7 +316,7 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
     if (advice)
         why_view_add(v, "lease", "%s", advice);
     why_sooner(&x, v);
-    char *without_change = blocked ? NULL : mig_advice_alternative(d, &j->request);
+    char *without_change = blocked ? NULL : mig_advice_alternative(d, &wanted);
     if (without_change)
         strv_add_take(&v->sooner, without_change);
     if (!blocked)

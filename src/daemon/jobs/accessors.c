@@ -25,8 +25,26 @@ struct job *jobs_find(const struct daemon *d, uint64_t id)
     return map_get(&d->jobs->all, id);
 }
 
+bool job_share_is_replaced(const struct job *j)
+{
+    const struct request *r = &j->request;
+    bool has_own_size = r->kind == REQUEST_BY_SIZE && r->count == 1 && !r->auto_mem;
+    return has_own_size && j->auto_rerun && j->gpu_estimate.peak_mib;
+}
+
+struct request job_whole_gpu_request(const struct job *j, uint32_t least_mib)
+{
+    struct request r = { .kind = REQUEST_GPUS,
+                         .count = 1,
+                         .mem_min_bytes = (uint64_t)least_mib << 20 };
+    text_fit(r.gpu, sizeof r.gpu, j->request.gpu);
+    return r;
+}
+
 struct request job_effective_request(const struct job *j)
 {
+    if (job_share_is_replaced(j))
+        return job_whole_gpu_request(j, j->gpu_estimate.peak_mib);
     struct request r = j->request;
     r.mps_uid = r.mps ? j->uid : 0;
     r.owner = auto_sizing_owner(j);

@@ -182,7 +182,8 @@ static int update_request(struct job *j, struct err *e)
     job_enqueue(j);
     api_job_changed(d->api, j->id);
     int r = store_set_attrs(d->store, &j->facts, j->notify_flags, j->why, e);
-    if (r == 0 && j->auto_rerun && !j->next_wall_us)
+    bool goes_first = j->request.auto_mem && j->auto_rerun;
+    if (r == 0 && goes_first && !j->next_wall_us)
         r = job_set_next(j, clock_now().wall_us, false, e);
     return r;
 }

@@ -41,6 +41,11 @@ static struct job_attrs changed(const struct job *j, const struct job_spec *s)
     f.srun_tasks = s->srun_tasks; /* it follows the request */
     f.nominal_us = s->nominal_us; /* these follow the time limit */
     f.soft_time = s->soft_time;
+    bool stays_auto = j->request.auto_mem && s->request.auto_mem;
+    if (j->auto_rerun && !stays_auto && !request_same(&j->request, &s->request)) {
+        f.auto_rerun = false; /* the new request replaces the rerun's whole GPU */
+        f.gpu_estimate.peak_mib = 0;
+    }
     return f;
 }
 

@@ -195,6 +195,10 @@ struct job_label jobs_label(const struct daemon *d, uint64_t id);
 void jobs_name_array_tasks(const struct daemon *d, struct reason *r);
 /* The request to place: with its MPS owner, and without a --no-shim that is no longer allowed. */
 struct request job_effective_request(const struct job *j);
+/* True if whole GPUs replace the share that it requested (oom_rerun.h). */
+bool job_share_is_replaced(const struct job *j);
+/* A request for one whole GPU of the job's GPU types, with at least this much memory. */
+struct request job_whole_gpu_request(const struct job *j, uint32_t least_mib);
 /* Returns the stored reason, or else one derived from the exit. May have no clauses. */
 void job_why(const struct job *j, struct reason *ret);
 /* The job as the scheduler needs it. It borrows the strings. */

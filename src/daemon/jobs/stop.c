@@ -353,13 +353,15 @@ static bool cancel_rerun(struct job *j, const struct stop *s, const struct reaso
 static void forfeit_retries(struct job *j)
 {
     j->retries = j->retried;
-    j->auto_rerun = j->request.auto_mem;
+    j->auto_rerun |= j->request.auto_mem || auto_sizing_may_replace_share(j);
 }
 
 static bool may_run_again(const struct job *j)
 {
     if (j->attempt->requeue || job_may_retry(j))
         return true;
+    if (auto_sizing_may_replace_share(j))
+        return j->verdict == JOB_OOM || j->attempt->reported_gpu_oom;
     return auto_sizing_may_rerun(j) && j->verdict != JOB_COMPLETED;
 }
 

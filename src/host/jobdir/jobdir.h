@@ -101,6 +101,7 @@ struct jobdir_spec {
     char *cgroup_root;      /* see cgroup.h; "": do not use cgroups */
     char *private_shm;      /* the directory that tasks see as /dev/shm; NULL: the host's */
     char *tmux_dir;         /* a template for mkdtemp; NULL: it shares the user's tmux and screen */
+    char *first_line;       /* written to the output before the command starts; may be NULL */
     char *attach_socket;    /* path, or NULL if clients cannot attach */
     char **binds;        /* driver files to mount in a container, each "HOST:CONTAINER"; or NULL */
     char **driver_hook;  /* command that adds them to the linker cache; or NULL */
@@ -185,7 +186,7 @@ struct jobdir_exit {
     char prolog[JOBDIR_TEXT_MAX]; /* why the prolog failed (the job did not run), or "" */
     char epilog[JOBDIR_TEXT_MAX]; /* why the epilog failed, or "" */
     bool later;                   /* the job did not run because of a transient error; retry it */
-    bool gpu_oom;                 /* with --gpu-mem auto: its output has an out-of-memory error */
+    bool gpu_oom;                 /* it failed, and its output has an out-of-memory error */
 };
 
 void jobdir_exit_done(struct jobdir_exit *x);

@@ -57,6 +57,7 @@ void jobdir_spec_done(struct jobdir_spec *s)
     free(s->private_shm);
     free(s->attach_socket);
     free(s->tmux_dir);
+    free(s->first_line);
     free(s->prolog);
     free(s->pam);
     free(s->epilog);
@@ -189,6 +190,7 @@ static const struct json_row spec_rows[] = {
     { "private_shm", SPEC(private_shm), IF_SET(jobdir_spec, private_shm), .max = PATH_BYTES },
     { "attach_socket", SPEC(attach_socket), .max = PATH_BYTES },
     { "tmux_dir", SPEC(tmux_dir), .max = PATH_BYTES },
+    { "first_line", SPEC(first_line), IF_SET(jobdir_spec, first_line), .max = JOBDIR_TEXT_MAX },
     { "binds", SPEC(binds), IF_SET(jobdir_spec, binds), .max = JOBDIR_BINDS_MAX,
       .max_bytes = JOBDIR_BINDS_MAX * 2 * PATH_BYTES },
     { "driver_hook", SPEC(driver_hook), IF_SET(jobdir_spec, driver_hook), .max = JOBDIR_BINDS_MAX,

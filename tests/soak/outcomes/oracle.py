@@ -14,7 +14,8 @@ CPU_AT_REST, CPU_AT_WORK = 0.05, 0.3  # of one CPU
 LOG_LINES_AT_REST = 5
 SIGNAL_SECONDS = 1  # from the decision to stop a program until it notes that; a waiting job may start or leave meanwhile
 STOP_WORDS = "(?:stopped|killed|terminated|preempted)"
-STOP_OR_WARNING = re.compile(r"being stopped|was killed|will be (?:killed|terminated)|warning for this job|has been idle")
+STOP_OR_WARNING = re.compile(r"being stopped|was killed|will be (?:killed|terminated)|warning for this job|has been idle"
+                             r"|again on a whole GPU")
 USABLE = 0.9  # of a GPU's memory
 
 

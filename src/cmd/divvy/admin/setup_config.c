@@ -227,6 +227,9 @@ static const struct policy_setting {
     { "# While nobody else needs the resource, a job without --time is extended up to max_time,\n"
       "# one without --mem can use free RAM, and a GPU share grows instead of being killed.\n",
       "soft_defaults: on", "", TEMPLATE_AUTO_SPARE, TEMPLATE_AUTO_SPARE },
+    { "# A batch job that runs out of memory on a shared GPU in its first 15 minutes runs once\n"
+      "# more, on a whole GPU.\n",
+      "oom_rerun: on", "", TEMPLATE_ADAPTIVE_MIG },
     { "# A job's own 'docker run' and 'podman run' get the job's GPUs and end with it.\n",
       "confine_containers: on", "", TEMPLATE_AUTO_SPARE },
 };

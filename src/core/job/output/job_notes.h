@@ -1,8 +1,8 @@
 /*
  * job_notes.h - what Divvy has to tell a job's owner outside the job's output.
  *
- * The output gets a line from Divvy only if work is stopped or about to be, or if the job's code is
- * not what was submitted. Everything else is a note, which `divvy show`, `why` and `wait` print.
+ * The output gets a line from Divvy only if work is stopped, about to be or started again, or if the
+ * code is not what was submitted. Everything else is a note, for `divvy show`, `why` and `wait`.
  * Notes describe the latest attempt, and are as private as the command.
  *
  * A list of notes is the same JSON array in the job directory, the database and the API:

@@ -95,11 +95,22 @@ static void note_hook_in_empty_path(const struct job *j, const struct jobdir_spe
         job_add_note(j, (struct job_note){ .text = text, .kind = JOB_NOTE_DETAIL });
 }
 
+const char *job_rerun_notice(const struct job *j)
+{
+    if (job_share_is_replaced(j))
+        return "this job ran out of GPU memory in its share, so it was started again on a whole "
+               "GPU. Next time, request --gpus 1 or a larger --gpu-mem";
+    if (j->auto_rerun && j->request.auto_mem)
+        return "the size from --gpu-mem auto was too small; running again on a whole GPU. Next "
+               "time, request --gpus 1";
+    return NULL;
+}
+
 void job_add_launch_notes(const struct job *j, const struct jobdir_spec *spec)
 {
     note_hook_in_empty_path(j, spec);
     if (j->request.no_shim && j->attempt->place.count && j->attempt->place.items[0].shim)
         advise(j, "--no-shim is ignored, because this server now requires the CUDA shim");
-    if (j->auto_rerun && j->request.auto_mem)
-        advise(j, "the size from --gpu-mem auto was too small; running again on a whole GPU");
+    if (spec->first_line)
+        advise(j, spec->first_line);
 }

@@ -23,4 +23,7 @@ void job_import_notes(const struct job *j, int dir);
 /* Notes the ways in which the attempt that is being launched differs from the request. */
 void job_add_launch_notes(const struct job *j, const struct jobdir_spec *spec);
 
+/* Says why the job runs again on a whole GPU, for its output and its notes. NULL: it does not. */
+const char *job_rerun_notice(const struct job *j);
+
 #endif

@@ -1,0 +1,22 @@
+/*
+ * oom_rerun.h - the rerun on a whole GPU of a job that chose the size of its share.
+ *
+ * A program cannot see a cooperative share, so it can run out of memory although its data fits.
+ * With oom_rerun, a batch job that does so in its first minutes gets the rerun of --gpu-mem auto.
+ *
+ * The job's recorded request stays; job_effective_request gives the scheduler a whole GPU instead.
+ * The state is stored as that of auto_sizing.h is: auto_rerun is set, and gpu_estimate.peak_mib is
+ * the least size of that GPU.
+ */
+#ifndef DIVVY_DAEMON_ATTEMPTS_OOM_RERUN_H
+#define DIVVY_DAEMON_ATTEMPTS_OOM_RERUN_H
+
+#include "daemon/jobs/jobs.h"
+
+/*
+ * Call for an attempt that is about to be cleared, after its faults have been classified. If it
+ * returns true, `why` has the cause; requeue the job, and enter it into the scheduler anew.
+ */
+bool oom_rerun_on_exit(struct job *j, struct reason *why);
+
+#endif

@@ -1,0 +1,114 @@
+"""With oom_rerun, a batch job that soon runs out of memory in its share runs once more on a whole GPU."""
+import re
+import sys
+from pathlib import Path
+
+import pytest
+
+from growing_jobs import GIB, SharedGpu
+from harness import until
+
+ON = "oom_rerun: on\n"
+ANNA = 23471
+PROGRAM = (sys.executable, Path(__file__).with_name("pool_program.py"))
+NOTICE = "started again on a whole GPU. Next time, request --gpus 1"
+SHARE = ("--gpu-mem", "7G")
+
+
+def submit_failing(divvy, *options, error="CUDA out of memory", first=":"):
+    """It fails in a share, and completes on a whole GPU."""
+    script = f'{first}; [ -z "$DIVVY_GPU_MEM_BYTES" ] || {{ echo "{error}"; exit 1; }}'
+    return divvy.submit(*options, "--", "sh", "-c", script)
+
+
+def outcome(divvy, job):
+    shown = divvy.wait(job)
+    return shown["state"], shown["attempt"]
+
+
+def await_requeue(gpu, job):
+    gpu.until(lambda: (shown := gpu.divvy.show(job))["state"] == "pending" and shown["attempt"], "it waits for its rerun")
+
+
+@pytest.mark.unsanitized
+def test_jax_completes_and_keeps_its_request_and_first_log(box):
+    box.machine.up("rtx4090")
+    box.divvy.run("start")
+    job = box.divvy.submit(*SHARE, "--output", box.folder / "out", "--", *PROGRAM, "jax")
+    assert NOTICE in box.divvy.run("wait", job).stderr
+    error, notice, result = (box.folder / "out").read_text().splitlines()
+    assert "RESOURCE_EXHAUSTED" in error and NOTICE in notice and result == "finished"
+    assert box.divvy.show(job)["request"]["mem_bytes"] == 7 * GIB
+
+
+@pytest.mark.slow
+@pytest.mark.unsanitized
+def test_vllm_tasks_that_count_each_others_weights_complete(box):
+    box.machine.up("rtx4090")
+    box.divvy.run("start")
+    first = box.divvy.submit(*SHARE, "--array", "1-3", "--", *PROGRAM, "vllm")
+    assert [outcome(box.divvy, first + i) for i in range(3)] == [("completed", 2)] * 3
+
+
+@pytest.mark.slow
+@pytest.mark.root
+@pytest.mark.unsanitized
+def test_a_job_that_is_killed_for_its_pool_completes_after_its_neighbor(box):
+    assert "\n" + ON in box.divvy.run("setup", "--share", "--print-config").stdout
+    gpu = SharedGpu(box, "polling", config=ON + "soft_defaults: on\n")
+    other = gpu.divvy.submit("--gpu-mem", "16G", "--output", "/dev/null", "--", "sleep", "600", user=ANNA)
+    job = gpu.divvy.submit(*SHARE, "--", *PROGRAM, "tensorflow")
+    until(lambda: list(box.folder.glob("training.*")), "it has its pool")
+    until(lambda: gpu.advance(2) or gpu.divvy.show(job)["state"] != "running", "it is killed")
+    await_requeue(gpu, job)
+    assert gpu.divvy.show(other)["state"] == "running"
+    gpu.divvy.run("cancel", other)
+    assert outcome(gpu.divvy, job) == ("completed", 2)
+
+
+@pytest.mark.slow
+def test_a_waiting_rerun_survives_a_restart_and_yields_to_a_new_request(box):
+    gpu = SharedGpu(box, "polling", config=ON)
+    neighbor = gpu.start("--gpu-mem", "4G")
+    changed = submit_failing(gpu.divvy, *SHARE, first='[ "$DIVVY_GPU_MEM_BYTES" -gt 8000000000 ] && exit')
+    await_requeue(gpu, changed)
+    gpu.divvy.run("change", changed, "--gpu-mem", "9G")
+    assert outcome(gpu.divvy, changed) == ("completed", 2)
+    job = submit_failing(gpu.divvy, "--gpus", "0.5", error="AssertionError: Error in memory profiling.")
+    await_requeue(gpu, job)
+    gpu.divvy.run("change", job, "--name", "renamed")
+    gpu.restart()
+    gpu.divvy.run("cancel", neighbor.id)
+    assert outcome(gpu.divvy, job) == ("completed", 2)
+
+
+def test_options_and_other_errors_prevent_it_and_it_happens_once(box):
+    divvy = SharedGpu(box, "polling", config=ON).divvy
+    jobs = [submit_failing(divvy, *SHARE, option) for option in ("--no-requeue", "--gpu-mem-max=7G", "--exact")]
+    jobs.append(submit_failing(divvy, *SHARE, error="KeyError"))
+    assert [outcome(divvy, job) for job in jobs] == [("failed", 1)] * 4
+    assert outcome(divvy, submit_failing(divvy, *SHARE, first="echo CUDA out of memory; exit 1")) == ("failed", 2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mechanism, config", [("polling", "soft_defaults: on\n"), ("shim", ON), ("driver", ON),
+                                               ("polling", ON + "user_limits: {memory: 0.5}\n")])
+def test_the_server_can_prevent_it(box, mechanism, config):
+    divvy = SharedGpu(box, mechanism, config=config).divvy
+    assert outcome(divvy, submit_failing(divvy, *SHARE)) == ("failed", 1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("minutes, expected", [(12, ("completed", 2)), (15, ("failed", 1))])
+def test_only_an_early_failure_is_rerun(box, minutes, expected):
+    gpu = SharedGpu(box, "polling", config=ON)
+    job = submit_failing(gpu.divvy, *SHARE, first="until [ -e go ]; do sleep 0.05; done")
+    gpu.divvy.wait_state(job, "running")
+    gpu.divvy.kill()
+    (box.folder / "go").touch()
+    record, = until(lambda: list(gpu.divvy.root.rglob(f"{job}.1/exit")), "it has failed")
+    record.write_text(re.sub(r'("ended_boot_us": ?)(\d+)', lambda m: m[1] + str(int(m[2]) + minutes * 60 * 10 ** 6),
+                             record.read_text()))  # the supervisor's clock cannot be moved
+    gpu.clock.move(3600)
+    gpu.divvy.start()
+    assert outcome(gpu.divvy, job) == expected
