@@ -52,8 +52,8 @@ static const struct argp_option own_options[] = {
     { "f", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 4 }, /* a released abbreviation */
     { "sweep", JOB_IDS_KEY_SWEEP, NULL, 0, "with --again: " JOB_IDS_SWEEP_HELP, 4 },
     { "freeze", KEY_FREEZE, NULL, OPTION_EVERYDAY,
-      "run the git project's Python, shell and configuration files as they are now, so that you "
-      "can keep editing them",
+      "run scripts and settings as they are now; later edits of the git project's Python, shell "
+      "and configuration files do not affect the job",
       4 },
     { "snapshot", KEY_SNAPSHOT, NULL, 0,
       "deprecated: run in a copy of the git project, which has links to its data and results", 4 },
