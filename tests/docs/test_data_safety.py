@@ -90,6 +90,10 @@ CLAIMS = {
         "Before divvyd migrates the database to a new format, it saves a copy":
             ["an_older_store_is_backed_up_and_migrated"],
         "A failed migration leaves the database unchanged": ["a_migration_that_fails_changes_nothing"],
+        "It runs the project's current files": ["test_the_release_reads_frozen_jobs"],
+        "It is frozen again after the next upgrade": ["test_the_release_reads_frozen_jobs"],
+        "It continues. The downgrade": ["test_the_release_reads_frozen_jobs"],
+        "It stays in the history": ["test_the_release_reads_frozen_jobs"],
         "0.4.0 reads the current database": ["test_the_release_takes_over_todays_jobs"],
         "Its new files stay in `.divvy-snapshots/`": ["test_the_release_leaves_results_in_a_snapshot"],
         "Each task waits for the whole array": ["test_the_release_waits_for_the_whole_array_of_an_aftercorr"],
