@@ -8,6 +8,7 @@
 
 #include "base/proc.h"
 #include "core/gpu/gpu_address.h"
+#include "daemon/health/cuda_check.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/queue/queue.h"
 #include "daemon/api/route.h"
@@ -279,7 +280,7 @@ static int end_loan(struct daemon *d, struct route_call *c, struct err *e)
 
 static int release_driver(struct daemon *d, struct route_call *c, struct err *e)
 {
-    if (!driver_workers_begin_absence(gpus_driver_workers(d)))
+    if (cuda_checks_delay_reconfig(d) || !driver_workers_begin_absence(gpus_driver_workers(d)))
         return err_set(e, -EBUSY, "divvyd is still closing the driver; repeat the request");
     return commit_defer_ok(d, c->req, NULL);
 }
