@@ -138,14 +138,18 @@ def test_hydra_composes_and_records_the_submitted_settings(project):
                     "conf/config.yaml": "defaults: [_self_, {model: small}]\nseed: 1",
                     "conf/model/small.yaml": "{_target_: model.build, width: 1}",
                     "conf/model/wide.yaml": "{_target_: model.build, width: 8}"})
-    command = "python train.py --multirun 'model=glob(*)' hydra.job.chdir=true hydra.sweep.dir=runs"
+    command = "python train.py --multirun model=small,wide hydra.job.chdir=true hydra.sweep.dir=runs"
     in_shell(project, command)
     expected = take_results(project)
     job = project.hold_script(command)
+    search = project.hold_script(command.replace("small,wide", "'glob(*)'"))
     project.write({"model.py": BROKEN, "conf/config.yaml": "seed: 2", "conf/model/small.yaml": "width: 3"})
     (project.path / "conf/model/wide.yaml").unlink()
     project.finish(job)
     assert take_results(project) == expected and expected["1/result"] == b"1 16"
+
+    project.finish(search)  # listings omit removed settings, as they do without --freeze
+    assert "1/result" not in take_results(project) and "conf/model/wide.yaml" in project.advice(search)
 
 
 def test_every_rank_of_torchrun_is_frozen(project):
