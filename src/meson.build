@@ -6,15 +6,16 @@ module = {'include_directories': src_inc, 'implicit_include_directories': false}
 # optimized even in the quick builds of scripts/check and scripts/install-user, which are not for debugging.
 quick_test_build = get_option('killpoints') and get_option('optimization') == '0' and not get_option('debug')
 quick_installation = get_option('optimization') == 'g' and not get_option('debug')
-hot_module = module + (quick_test_build or quick_installation ? {'override_options': 'optimization=2'} : {})
+quick_build = quick_test_build or quick_installation
+hot_module = module + (quick_build ? {'override_options': 'optimization=2'} : {})
 
 # meson's own precompiled headers would be compiled once for each module. If this one is missing or
 # its options differ, gcc reads the plain header instead.
 configure_file(input: '../dist/portable/system_headers.h', output: 'system_headers.h', copy: true)
 with_system_headers = {'c_args': ['-include', 'src/system_headers.h', '-Wno-invalid-pch']}
-if quick_installation and cc.get_id() == 'gcc'
-  run_command(cc.cmd_array(), '-std=gnu11', '-Og', '-fPIC', '-D_GNU_SOURCE', '-D_FILE_OFFSET_BITS=64', fortify_args,
-    meson.current_build_dir() / 'system_headers.h', check: false)
+if quick_build and cc.get_id() == 'gcc'
+  run_command(cc.cmd_array(), '-std=gnu11', '-O' + get_option('optimization'), '-fPIC', '-D_GNU_SOURCE',
+    '-D_FILE_OFFSET_BITS=64', fortify_args, meson.current_build_dir() / 'system_headers.h', check: false)
   module += with_system_headers
 elif get_option('fuzz')
   # CI makes this build, and so finds a name that collides with those headers.
