@@ -4,6 +4,8 @@ import datetime
 import sqlite3
 import time
 
+import pytest
+
 import clocks
 import harness
 from api_jobs import WHOLE, get, start, submit
@@ -45,6 +47,7 @@ def test_load_history_of_jobs_survives_their_end_and_a_restart(box):
         assert divvy.ask("GET", f"/v1/load?{query}")[0] == status
 
 
+@pytest.mark.slow
 def test_the_load_of_a_partitioned_gpu_is_that_of_its_slices(box):
     divvy = start(box, "h100-80gb-sxm:1")
     submit(divvy, {"kind": "slices", "profile": "3g.40gb"}, argv=["divvy-probe", "--load", "70", "--seconds", "600"])

@@ -236,6 +236,7 @@ def test_a_script_is_kept_as_it_was(divvy, here):
     (b"#!/bin/sh\n\xff\xfe\n", "UTF-8"),
     (b"#!/bin/sh\n" + b"#" * (300 << 10), "256 KiB"),
 ], ids=["no interpreter", "unknown option", "no number", "open quote", "program", "no UTF-8", "long"])
+@pytest.mark.slow
 def test_scripts_that_cannot_be(divvy, here, content, says):
     (here / "job.sh").write_bytes(content)
     done = divvy.run("submit", "job.sh", check=False, cwd=here)
@@ -587,6 +588,7 @@ def test_cancelling_many_starts_none_of_them(divvy, tmp_path, words):
     (["--mine", "--state", "waiting,failed"], 2, "have already ended"),
     (["--mine", "--state", "wating"], 2, "did you mean waiting?"),
     (["1", "--waiting"], 2, "either job IDs, or")])
+@pytest.mark.slow
 def test_cancel_by_a_filter_that_cannot_be(divvy, words, code, sentence):
     job = divvy.submit("--hold", "-o", "/dev/null", "--", "true")
     refused = divvy.run("cancel", *words, check=False)

@@ -3,6 +3,8 @@ import csv
 import io
 import time
 
+import pytest
+
 import harness
 
 PROBE = harness.PROGRAMS / "divvy-probe"
@@ -32,6 +34,7 @@ def test_a_days_sum_is_the_sum_of_the_attempts(divvy):
     assert abs(user["held_card_hours"] - sum(p["usage"]["held_card_hours"] for p in past.values())) < 2e-6
 
 
+@pytest.mark.slow
 def test_a_slice_without_a_process_is_idle(divvy):
     """sleep holds a slice and uses none of it; the probe is on it all the time."""
     idle = divvy.submit("--slice", "1g.10gb", "--name", "idle", "--", "sleep", "60")

@@ -150,6 +150,7 @@ def running(box, *programs):
 
 
 @pytest.mark.parametrize("board", BOARDS)
+@pytest.mark.slow
 def test_a_healthy_server_of_each_board_has_nothing(box, board):
     """With a display, docker, a monitor and Slurm, whoever asks."""
     machine = box.machine.up(f"{board}:2")

@@ -80,6 +80,7 @@ def test_cpus_are_those_near_the_card_where_they_are_enough(divvy, out):
     (("--signal", "KILL", "--time", "1h"), "--signal"), (("--signal", "USR1@1h", "--time", "1h"), "signal"),
     (("--signal", "USR1"), "--time"),
 ])
+@pytest.mark.slow
 def test_limits_that_make_no_sense_are_refused(divvy, words, said):
     done = divvy.run("submit", *words, "--", "true", check=False)
     assert done.returncode != 0 and said in done.stderr, done.stderr

@@ -244,6 +244,7 @@ def test_a_daemon_that_was_stopped_and_goes_on():
         assert w.stop() == []
 
 
+@pytest.mark.slow
 def test_a_slice_that_went_before_the_job_began(box, machine, divvy):
     """As a reboot does it: the command does not run without its slice, and the job gets another one."""
     if b"DIVVY_KILL" not in (harness.PROGRAMS / "divvyd").read_bytes():

@@ -218,6 +218,7 @@ def displaced(message):
     return [int(one) for one in re.findall(r"warning: booking (\d+) ", message)]
 
 
+@pytest.mark.slow
 def test_a_change_of_pool_or_mode_names_the_bookings_that_it_displaces(box):
     site, start = Site(box, gpus="a100-80gb:1"), in_hours(26)
     divvy = site.divvy

@@ -151,6 +151,7 @@ def test_a_job_without_a_limit_ends_at_its_deadline(divvy):
     (("--time", "2h", "--deadline", "now+1h"), "time limit"),
     (("--time", "2h", "--begin", "now+1h", "--deadline", "now+2h"), "--deadline"),
 ])
+@pytest.mark.slow
 def test_times_that_cannot_be_are_refused(divvy, words, said):
     assert said in refused(divvy, "submit", *words, "--", "true")
 
@@ -377,6 +378,7 @@ def test_ten_thousand_tasks_are_one_spec(divvy, box):
     ("5-3", "backwards"), ("a", "array"), ("0-99999", "at most"), ("1:2", "range"), ("", "array"),
     ("0-3%0", "limit"),
 ])
+@pytest.mark.slow
 def test_arrays_that_cannot_be_are_refused(divvy, words, said):
     assert said in refused(divvy, "submit", "--array", words, "--", "true")
     assert "submit" in refused(divvy, "run", "--array", "0-1", "--", "true")

@@ -158,6 +158,7 @@ def test_an_endpoint_leaves_without_the_requests_of_the_others(port):
     assert late.error() == (503, "The endpoint of this model is not running; see divvy service.")
 
 
+@pytest.mark.slow
 def test_a_new_endpoint_waits_until_the_previous_one_has_freed_the_port(port, box):
     chat = Endpoint(box.folder)
     port.endpoints.append(chat)

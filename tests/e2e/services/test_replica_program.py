@@ -92,6 +92,7 @@ def test_it_reports_loading_readiness_and_open_requests(replica, tcp):
 
 
 @both_transports
+@pytest.mark.slow
 def test_a_completed_request_restarts_the_time_of_the_open_ones(replica, tcp):
     replica.start(tcp=tcp).loaded()
     first = HeldRequest(replica.socket)

@@ -143,6 +143,7 @@ def test_its_slice_comes_back_after_a_reboot(divvy: harness.Divvy,
     (["end"], "specify a lease"),
     (["end", "9"], "there is no lease 9"),
 ])
+@pytest.mark.slow
 def test_what_cannot_be_is_said(divvy: harness.Divvy, words: list[str], said: str) -> None:
     assert said in refused(divvy, *words)
     assert leases(divvy) == []

@@ -18,6 +18,7 @@ def shell(divvy, box):
 
 
 @pytest.mark.parametrize("name", CASES)
+@pytest.mark.slow
 def test_the_result_is_that_of_slurm(shell, name):
     line, expected = CASES[name]
     done = shell(line)

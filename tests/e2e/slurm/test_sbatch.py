@@ -66,6 +66,7 @@ def test_our_own_lines_and_the_command_line_win(divvy, box):
     ("--gres=gpu:1 --gpus=2", "already"), ("--time", "value"), ("train.py", "not an option"),
     ("--array=5-1", "backwards"), ("--gres=gpu:many:x", "number"),
 ])
+@pytest.mark.slow
 def test_what_contradicts_is_refused_with_its_line(divvy, box, line, said):
     path = script(box, f"#!/bin/sh\n\n#SBATCH {line}\ntrue\n")
     done = divvy.run("submit", path, check=False)

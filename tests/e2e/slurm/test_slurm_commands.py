@@ -91,6 +91,7 @@ def test_each_task_of_an_array_has_its_file(slurm, divvy, box):
     ("--nosuch --wrap true", 255, "--nosuch"), ("--wrap 'exit 7' --wait", 7, ""),
     ("--wrap 'kill -9 $$' --wait", 1, ""), ("--gpus=1 --gres=gpu:2 --wrap true", 255, "already requested by --gpus"),
 ])
+@pytest.mark.slow
 def test_how_sbatch_exits(slurm, words, status, said):
     assert said in slurm(f"sbatch {words}", status).stderr
 
@@ -212,6 +213,7 @@ def test_who_forgot_the_gpu_learns_sbatch_s_option(slurm):
     ("sacct -nu ann -o 'Account%256' '|' tail -1", 1), ("scancel", 1),
     ("scancel --signal=USR1 999", 0), ("scancel --signal=NONE 1", 1),
 ])
+@pytest.mark.slow
 def test_what_is_not_there_has_slurm_s_exit_status(slurm, line, status):
     assert slurm(line, status).stdout == ""
 
