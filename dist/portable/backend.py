@@ -57,6 +57,10 @@ def build_wheel(wheel_directory: str, config_settings: object = None, metadata_d
         return write_wheel(prefix, Path(wheel_directory), version(), "linux")
 
 
+def build_editable(wheel_directory: str, config_settings: object = None, metadata_directory: str | None = None) -> str:
+    sys.exit("Divvy is compiled, so it has no editable installation. Repeat the command without -e.")
+
+
 def prepare_metadata_for_build_wheel(metadata_directory: str, config_settings: object = None) -> str:
     """Without this hook, an installer would compile Divvy only to learn its name."""
     directory = Path(metadata_directory, f"{DISTRIBUTION}-{version()}.dist-info")

@@ -1,4 +1,5 @@
 """The build backend, on a project of one C file in place of Divvy's. tests/long/pip builds the real one."""
+import ast
 import base64
 import hashlib
 import json
@@ -78,6 +79,14 @@ def test_a_terminal_shows_the_progress_that_an_installer_hides(source):
     assert re.findall(r"Compiling Divvy: (\d+)%", done.stdout) == ["50", "100"]
 
 
+@pytest.mark.slow
+def test_a_build_in_the_background_leaves_the_terminal_alone(source):
+    command = "exec >/dev/null; set -m; bash scripts/install-user ../installed 2>&1 & wait $! 2>&1"
+    done = harness.run("script", "-qec", command, "/dev/null", cwd=source,
+                       env={"PATH": "/usr/bin:/bin", "SHELL": "/bin/bash", **NO_DOWNLOADS})
+    assert "Compiling" not in done.stdout and (source.parent / "installed/bin/divvyd").exists()
+
+
 def test_the_real_project_has_the_same_version_line_and_hook(source):
     shutil.copy(harness.SOURCE / "meson.build", source)
     version = harness.run(harness.PROGRAMS / "divvyd", "--version").stdout.split()[1]
@@ -99,7 +108,31 @@ def test_a_missing_compiler_is_named_before_any_download(source):
     assert done.returncode == 77 and "a C compiler" in done.stderr and "apt-get" not in done.stderr
 
 
+def test_a_directory_where_no_program_may_run_is_named(source):
+    as_on_a_noexec_mount = {"BASH_FUNC_install%%": '() { touch "$2"; }'}
+    done = call(source, "build_wheel", check=False, **as_on_a_noexec_mount)
+    assert done.returncode == 77 and "Set TMPDIR" in done.stderr
+
+
+def test_an_editable_installation_is_refused_with_advice(source):
+    done = call(source, "build_editable", check=False)
+    assert done.returncode == 1 and "without -e" in done.stderr
+
+
 def test_the_script_checks_each_library_that_the_build_requires():
     required = re.findall(r"dependency\('([^']+)'\)", (harness.SOURCE / "meson.build").read_text())
     table = re.search(r"^libraries='(.*?)'", (harness.SOURCE / "scripts/install-user").read_text(), re.MULTILINE | re.DOTALL)[1]
     assert {line.split()[0] for line in table.splitlines()} == set(required) - {"threads"}
+
+
+def test_the_scripts_of_the_build_run_with_any_python_from_3_8():
+    """A container may have only conda's Python, and Python 3.8 cannot evaluate an annotation such as list[int]."""
+    named = [path.parent / name for top in ("src", "plugins") for path in (harness.SOURCE / top).rglob("meson.build")
+             for name in re.findall(r"find_program\('(.*?)'", path.read_text())]
+    assert named
+    for script in named:
+        text = script.read_text()
+        assert text.startswith("#!/usr/bin/env python3\n"), script
+        nodes = ast.walk(ast.parse(text, feature_version=(3, 8)))
+        subscripted = {ast.unparse(node.value) for node in nodes if isinstance(node, ast.Subscript)}
+        assert not subscripted & {"dict", "list", "set", "tuple"}, script
