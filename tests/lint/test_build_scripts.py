@@ -92,3 +92,12 @@ def test_a_file_is_checked_again_after_a_change_of_a_header_an_option_or_the_che
     assert unchecked()
     (clone / "my header.h").unlink()
     assert unchecked()
+
+
+@pytest.mark.parametrize("suite, is_created", [("bullseye", True), ("trixie", False)])
+def test_only_debian_11_comes_from_a_snapshot_when_the_mirrors_lack_it(tmp_path, suite, is_created):
+    script = """mmdebstrap() { [[ $* == *snapshot*bullseye-security* ]] && mkdir "$ROOT"; }
+                . scripts/debian-root.sh; debian_root_create "$ROOT" "$SUITE" gcc"""
+    done = subprocess.run(["/bin/bash", "-euc", script], cwd=ROOT, stdin=subprocess.DEVNULL,
+                          env={"PATH": "/usr/bin:/bin", "ROOT": tmp_path / "root", "SUITE": suite})
+    assert (done.returncode == 0, (tmp_path / "root/made").exists()) == (is_created, is_created)
