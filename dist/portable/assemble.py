@@ -27,6 +27,7 @@ DISTRIBUTION = "divvy_gpu"
 # The project's page on PyPI, where the README's relative links would not work.
 DESCRIPTION = """Divvy queues jobs for the NVIDIA GPUs of a Linux server, and lets small jobs share a GPU.
 It has been tested against a simulated driver, not yet on a physical GPU.
+The prebuilt wheel needs glibc 2.31 or later, as in Debian 11, Ubuntu 20.04 or RHEL 9.
 
 Start a queue for your own jobs, submit one, and read its output. You do not need root.
 
