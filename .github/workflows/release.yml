@@ -1,10 +1,12 @@
 # Attaches the wheel, the archive and the Debian packages to the release of a tag.
 # It also publishes the wheel to PyPI, if the repository is set up as CONTRIBUTING.md says.
+# A run that is started by hand builds and tests the packages, and publishes nothing.
 name: release
 
 on:
   push:
     tags: ['v*']
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -31,6 +33,7 @@ jobs:
           persist-credentials: false
       - run: scripts/prepare portable && scripts/package --portable
       - name: Check that the tag is the wheel's version
+        if: github.ref_type == 'tag'
         run: ls build/package/divvy_gpu-"${GITHUB_REF_NAME#v}"-*.whl
       - run: tests/long/portable build/package
       - uses: actions/upload-artifact@v6
@@ -44,26 +47,29 @@ jobs:
   deb:
     strategy:
       matrix:
-        os: [ubuntu-22.04, ubuntu-24.04]
-    runs-on: ${{ matrix.os }}
+        ubuntu: ['22.04', '24.04']
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
+    # GitHub retires the runners of an Ubuntu release while servers still use that release.
+    container: ubuntu:${{ matrix.ubuntu }}
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - run: scripts/prepare package && scripts/package
-      - run: sudo apt-get install -y ./build/package/divvy_*.deb && divvy version
+      - run: DEBIAN_FRONTEND=noninteractive apt-get install -y ./build/package/divvy_*.deb && divvy version
       - name: Add the system to the file names
-        run: for file in build/package/*.deb; do mv "$file" "${file%.deb}_${{ matrix.os }}.deb"; done
+        run: for file in build/package/*.deb; do mv "$file" "${file%.deb}_ubuntu-${{ matrix.ubuntu }}.deb"; done
       - uses: actions/upload-artifact@v6
         with:
-          name: ${{ matrix.os }}
+          name: ubuntu-${{ matrix.ubuntu }}
           path: build/package/*.deb
           if-no-files-found: error
 
   # Only this job and the next can write, and they run no code from the repository.
   attach:
     needs: [portable, deb]
+    if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
@@ -72,12 +78,17 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v6
+      - uses: actions/download-artifact@v7
         with:
           merge-multiple: true
       - run: sha256sum -- *.whl *.tar.gz *.deb >SHA256SUMS
-      - run: gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --notes ''
-      - run: gh release upload "$GITHUB_REF_NAME" --clobber ./*
+      # An immutable release accepts no files after it is published, so it is created with its files.
+      - run: |
+          if gh release view "$GITHUB_REF_NAME"; then
+            gh release upload "$GITHUB_REF_NAME" --clobber ./*
+          else
+            gh release create "$GITHUB_REF_NAME" --verify-tag --notes '' ./*
+          fi
 
   pypi:
     needs: attach
@@ -88,7 +99,7 @@ jobs:
     permissions:
       id-token: write
     steps:
-      - uses: actions/download-artifact@v6
+      - uses: actions/download-artifact@v7
         with:
           pattern: portable-*
           merge-multiple: true

@@ -26,14 +26,14 @@ jobs:
         with:
           persist-credentials: false
       # This fails in a repository without Pages, where the site is only checked.
-      - uses: actions/configure-pages@v5
+      - uses: actions/configure-pages@v6
         id: pages
         if: github.ref == 'refs/heads/main'
         continue-on-error: true
       - run: scripts/site --base "$BASE"
         env:
           BASE: ${{ steps.pages.outputs.base_path }}
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site/html
 
@@ -49,5 +49,5 @@ jobs:
       name: github-pages
       url: ${{ steps.deploy.outputs.page_url }}
     steps:
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5
         id: deploy
