@@ -58,6 +58,15 @@ def test_the_files_of_a_stopped_divvyd_stay_as_they_are(box, divvy):
     assert files() == before
 
 
+def test_a_stopped_private_instance_is_a_warning(box, divvy):
+    remedy = f"start it with 'divvyd --root {divvy.root}'"
+    assert remedy not in divvy.run("doctor").stderr
+    divvy.stop()
+    assert remedy in divvy.run("doctor").stderr
+    report = doctor(box)
+    assert report["findings"] == [] and remedy in report["warnings"][0]
+
+
 def test_an_unhealthy_slice_is_a_finding(box, divvy):
     job = divvy.submit("--slice", "1g.10gb", "--output", "/dev/null", "--", "sleep", "1000")
     divvy.wait_state(job, "running")

@@ -110,6 +110,21 @@ static void add_mig_warnings(const struct session *s, char ***warnings)
     daemon_view_done(&v);
 }
 
+/* A private instance may be stopped on purpose, so its divvyd gets a warning and no finding. */
+static void add_stopped_instance_warning(const struct session *s, const struct facts *f,
+                                         char ***warnings)
+{
+    auto_free char *root = client_root(s->root);
+    bool is_private = !text_same(root, "/") && !f->personal;
+    bool has_run = file_exists_under(root, PATH_JOBS_DIR);
+    if (!is_private || !has_run)
+        return;
+    AUTO_PTR(client_close) struct client *c = NULL;
+    struct err e = ERR_INIT;
+    if (client_open(s->root, &c, &e) == -EHOSTDOWN)
+        strv_add(warnings, e.text);
+}
+
 static bool driver_is_released(struct client *c)
 {
     auto_json json_t *maintenance = NULL;
@@ -334,6 +349,8 @@ int subcommand_doctor(struct session *s, int argc, char **argv)
     char **warnings = NULL;
     if (!c.words && f.daemon == FACT_YES)
         add_mig_warnings(s, &warnings);
+    if (!c.words && f.daemon == FACT_NO)
+        add_stopped_instance_warning(s, &f, &warnings);
     if (!c.words)
         doctor_checks_run(s, &f, &found, &warnings);
     if (status == STATUS_OK && c.bundle)
