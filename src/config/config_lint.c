@@ -207,6 +207,36 @@ static bool names_gpu_model(const struct divvyd_config *c, const struct gpu_mode
     return false;
 }
 
+/* The entry of `charge` that spells the model as `divvy gpus` does in a pipe, or NULL. */
+static const char *hyphenated_charge(const struct divvyd_config *c, const struct gpu_model *model)
+{
+    auto_free char *piped = text_dup(gpu_model_short_name(model));
+    for (char *p = piped; *p; p++)
+        if (*p == ' ')
+            *p = '-';
+    for (size_t i = 0; i < c->charge_count; i++)
+        if (strcasecmp(c->charges[i].gpu_model, piped) == 0)
+            return c->charges[i].gpu_model;
+    return NULL;
+}
+
+/* Such an entry is meant for this machine, even if other entries match. True after a warning. */
+static bool warn_of_hyphenated_charge(const struct divvyd_config *c, const struct inventory *inv,
+                                      struct config_warnings *ret)
+{
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu_model *model = &inv->gpus[i].gpu.gpu_model;
+        const char *entry = hyphenated_charge(c, model);
+        if (!entry || names_gpu_model(c, model))
+            continue;
+        config_warnings_add(ret, "charge_absent",
+                            "charge: the entry %s has no effect; write the name with spaces: %s",
+                            entry, gpu_model_short_name(model));
+        return true;
+    }
+    return false;
+}
+
 void config_lint_absent_gpus(const struct divvyd_config *c, const struct inventory *inv,
                              struct config_warnings *ret)
 {
@@ -228,7 +258,8 @@ void config_lint_absent_gpus(const struct divvyd_config *c, const struct invento
                             "gpus: this machine has no GPU %s, so that entry has no effect; divvy "
                             "gpus --json lists its GPUs",
                             c->gpus[first].which);
-    if (!charges)
+    bool warned = warn_of_hyphenated_charge(c, inv, ret);
+    if (!charges && !warned)
         config_warnings_add(ret, "charge_absent",
                             "charge: this machine has no GPU model %s, so that entry has no "
                             "effect; write the name as divvy gpus shows it: %s",

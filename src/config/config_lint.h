@@ -44,7 +44,8 @@ void config_lint_gpu(uint32_t ordinal, const struct config_gpu *is,
 
 /*
  * Adds card_absent, charge_absent or default_card_absent if that key matches no GPU here. One file
- * may serve many machines, so a single match is enough.
+ * may serve many machines, so a single match is enough. A model of this machine that `charge` spells
+ * with hyphens for its spaces is reported in any case.
  */
 void config_lint_absent_gpus(const struct divvyd_config *c, const struct inventory *inv,
                              struct config_warnings *ret);

@@ -111,6 +111,24 @@ def test_a_card_costs_what_the_file_says(start):
     assert rows[str(ALICE)]["running_ppm"] == 250000
 
 
+def test_a_charge_with_the_piped_name_of_a_model_gets_a_correction(box):
+    box.machine.up("a30", "rtx4090")
+    config = "gpus: {default: {pool: queue}}\ncharge: {A30: 0.3, %s: 0.5}\n"
+    box.divvy.configure(config % "GeForce-RTX-4090")
+    divvy = box.divvy.start()
+    assert "GeForce-RTX-4090" in divvy.run("gpus").stdout.split()
+
+    def warnings():
+        return [one["text"] for one in divvy.json("status")["warnings"] if one["code"] == "charge_absent"]
+
+    (warning,) = warnings()
+    divvy.configure(config % warning.rpartition(": ")[2])
+    divvy.run("reload")
+    assert warnings() == []
+    divvy.wait_state(divvy.submit("--gpus", "1", "--gpu-type", "rtx4090", "--", "sleep", "600"), "running")
+    assert max(row["running_ppm"] for row in divvy.json("shares")["shares"]) == 500000
+
+
 QOS = f"""
 qos:
   urgent: {{priority: 10, users: ["{BOB}"]}}
