@@ -252,4 +252,6 @@ def test_a_sweep_that_ends_shows_its_results(box, machine, disk, resource, tmp_p
     divvy.stop()
     divvy.start()
     assert results() == expected
-    assert sorted(job["params"]["code"] for job in divvy.json("history")["jobs"]) == ["0", "1"]
+    history = divvy.json("history")["jobs"]
+    assert sorted(job["params"]["code"] for job in history) == ["0", "1"]
+    assert [job.get("result") for job in history] == [None, None]
