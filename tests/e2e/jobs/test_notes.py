@@ -1,8 +1,7 @@
 """A job's output is its own. Divvy's advice is in its notes, which show, why and wait print."""
-import sys
-
 import pytest
 
+import bare_python
 import harness
 from harness import PROGRAMS, until
 from host import require
@@ -64,7 +63,7 @@ def test_run_advises_on_a_terminal(divvy, options):
 @pytest.mark.slow
 def test_a_notebook_kernel_is_advised_without_a_terminal(divvy, box):
     (box.folder / "ipykernel_launcher.py").write_text(f"import os; os.system({MONITORED!r})")
-    assert STOPPED in divvy.run("run", "--", sys.executable, "-m", "ipykernel_launcher", cwd=box.folder).stderr
+    assert STOPPED in divvy.run("run", "--", bare_python.shared(), "-m", "ipykernel_launcher", cwd=box.folder).stderr
 
 
 @pytest.mark.slow
