@@ -259,7 +259,7 @@ static int read_line(struct reader *r, struct err *e)
         if (r->p == r->end || *r->p == '#')
             return 0;
         if (starts_command(r)) {
-            r->ret->command = text_fmt("%.*s", (int)(r->end - r->p), r->p);
+            r->ret->command = text_ndup(r->p, (size_t)(r->end - r->p));
             r->ret->command_at = r->ret->count;
         }
         int rc = read_word(r, e);

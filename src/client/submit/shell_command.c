@@ -134,7 +134,7 @@ static char *name_of(char *const *command)
     auto_free char *name = job_name_of(command);
     const char *start = name + strspn(name, "\"'");
     size_t len = strcspn(start, "\"'<>");
-    return len ? text_fmt("%.*s", (int)len, start) : text_dup("bash");
+    return len ? text_ndup(start, len) : text_dup("bash");
 }
 
 bool shell_command_has_default_name(char *const *argv, const char *name)

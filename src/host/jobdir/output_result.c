@@ -48,7 +48,7 @@ void output_result_find(struct output_log output, struct output_log errors, bool
 
 static void put_line(json_t *j, const char *key, const char *line)
 {
-    auto_free char *printable = text_fmt("%.*s", OUTPUT_RESULT_LINE_SIZE - 1, line);
+    auto_free char *printable = text_ndup(line, OUTPUT_RESULT_LINE_SIZE - 1);
     text_make_printable(printable);
     if (printable[0])
         json_put_text(j, key, printable);

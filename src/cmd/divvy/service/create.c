@@ -246,7 +246,7 @@ static int send_spec(const struct session *s, const struct creation *c)
     const char *warning = json_string_value(json_object_get(call.json, "warning"));
     for (size_t length; warning && *warning; warning += length + (warning[length] != '\0')) {
         length = strcspn(warning, "\n");
-        auto_free char *line = text_fmt("%.*s", (int)length, warning);
+        auto_free char *line = text_ndup(warning, length);
         auto_free char *words = service_reason_as(line, WORDING_STANDARD);
         subcommand_note("%s", words);
     }

@@ -26,7 +26,7 @@ static void enable(const char *cgroup, const char *controller)
     const char *slash = strrchr(cgroup, '/');
     if (!slash || is_active(cgroup, controller))
         return;
-    auto_free char *parent = text_fmt("%.*s", (int)(slash - cgroup), cgroup);
+    auto_free char *parent = text_ndup(cgroup, (size_t)(slash - cgroup));
     auto_free char *path = text_fmt("%s/cgroup.subtree_control", parent);
     auto_close int fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd < 0)
