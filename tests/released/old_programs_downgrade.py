@@ -157,6 +157,24 @@ def test_the_release_reads_frozen_jobs(divvy, box):
     assert project.finish(held) == project.finish(divvy.submit("--again", ended)) == "submitted"
 
 
+def test_the_release_reads_jobs_that_rule_out_a_slice(box):
+    divvy = box.divvy
+    box.machine.up("a100-80gb")
+    divvy.configure(CONFIG)
+    divvy.start()
+    ended, pending = (divvy.submit("--hold", "--gpus", "1", "--exact", *QUIET, "--", "true") for _ in range(2))
+    divvy.run("release", ended)
+    divvy.wait(ended)
+
+    switch_to(divvy, OLD)
+    divvy.run("backup", "create", box.folder / "copy.db")
+    divvy.run("release", pending)
+    assert divvy.wait(pending)["state"] == "completed"
+
+    switch_to(divvy, harness.PROGRAMS)
+    assert divvy.show(divvy.submit("--again", ended))["no_mig"]
+
+
 def test_the_released_daemon_refuses_to_freeze(divvy, box):
     project = Project(divvy, box.folder / "project")
     project.commit({"train.sh": "false", "jobs": "-- sh train.sh\n"})

@@ -32,9 +32,9 @@ int job_rows_read_attrs(const char *text, struct job_attrs *ret, json_t **ret_wh
 
 /*
  * Encode and decode the column `spec`; the caller frees the result. Releases take an unknown key
- * there for damage, so max_failures, which 0.4.0 lacks, is stored only in `facts`. freeze, which
- * 0.5.0 lacks, is stored under the key "env": releases accept that key and discard its value,
- * because the environment has its own table. -EINVAL: the text is not JSON.
+ * there for damage, so max_failures, which 0.4.0 lacks, is stored only in `facts`. freeze and
+ * no_mig, which 0.5.0 lacks, are stored under the key "env": releases accept that key and discard
+ * its value, because the environment has its own table. -EINVAL: the text is not JSON.
  */
 char *job_rows_spec(const struct job_spec *spec);
 int job_rows_read_spec(const char *text, json_t **ret, struct err *e);

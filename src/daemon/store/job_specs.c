@@ -13,15 +13,22 @@
 #include "daemon/store/job_rows.h"
 
 #define STORED_FREEZE "freeze="
+#define STORED_NO_MIG "no_mig=1"
 
 char *job_rows_spec(const struct job_spec *spec)
 {
     struct job_spec borrowed = *spec;
     borrowed.max_failures = 0;
     borrowed.freeze = NULL;
+    borrowed.request.no_mig = false;
     json_t *j = job_spec_to_json(&borrowed, false);
+    auto_json json_t *newer_fields = json_array();
     if (spec->freeze)
-        json_put(j, "env", json_pack("[s+]", STORED_FREEZE, spec->freeze));
+        json_add(newer_fields, json_pack("s+", STORED_FREEZE, spec->freeze));
+    if (spec->request.no_mig)
+        json_add(newer_fields, json_string(STORED_NO_MIG));
+    if (json_array_size(newer_fields))
+        json_put(j, "env", take_ptr(newer_fields));
     return db_json(j);
 }
 
@@ -30,9 +37,14 @@ int job_rows_read_spec(const char *text, json_t **ret, struct err *e)
     int r = json_parse(text, strlen(text), "job", ret, e);
     if (r < 0)
         return r;
-    const char *entry = json_string_value(json_array_get(json_object_get(*ret, "env"), 0));
-    if (entry && text_starts(entry, STORED_FREEZE))
-        json_put_text(*ret, "freeze", entry + strlen(STORED_FREEZE));
+    const json_t *newer_fields = json_object_get(*ret, "env");
+    const char *entry;
+    for (size_t i = 0; (entry = json_string_value(json_array_get(newer_fields, i))); i++) {
+        if (text_starts(entry, STORED_FREEZE))
+            json_put_text(*ret, "freeze", entry + strlen(STORED_FREEZE));
+        else if (text_same(entry, STORED_NO_MIG))
+            json_put_bool(*ret, "no_mig", true);
+    }
     (void)json_object_del(*ret, "env"); /* it may be absent */
     return 0;
 }
