@@ -37,14 +37,21 @@ static bool is_neighbor(const struct holder *h, const struct job *j)
     return h->kind == HOLDER_LEASE;
 }
 
-/* What the job has added to the GPU's used memory; 0 if another job or a lease is there. */
-static uint64_t lone_job_bytes(const struct job *j, const struct gpu_record *m)
+static bool has_neighbor(const struct job *j, const struct gpu_record *m)
 {
     const struct inventory_gpu *c =
         inventory_gpu_by_uuid(gpus_cached_inventory(j->daemon), m->row.uuid);
     for (size_t i = 0; c && i < c->share_count; i++)
         if (is_neighbor(&c->shares[i].holder, j))
-            return 0;
+            return true;
+    return false;
+}
+
+/* What the job has added to the GPU's used memory; 0 if another job or a lease is there. */
+static uint64_t lone_job_bytes(const struct job *j, const struct gpu_record *m)
+{
+    if (has_neighbor(j, m))
+        return 0;
     uint64_t used = outside_gpu_used_bytes(&m->last);
     return used > m->outside.bytes ? used - m->outside.bytes : 0;
 }
@@ -116,6 +123,22 @@ struct allocation_sample samples_of_allocation(const struct job *j, size_t item)
     return s;
 }
 
+/* The load that all processes cause on the job's slice, or else on its GPU. */
+static bool total_load(const struct job *j, const struct placement_item *item,
+                       uint32_t *ret_percent)
+{
+    struct placement_item all = *item;
+    if (all.kind == ALLOCATION_SHARE)
+        all.kind = ALLOCATION_GPU;
+    return samples_utilization(j, &all, ret_percent);
+}
+
+/* --gpu-mem auto needs only an upper bound, so it counts outside load that cannot be separated. */
+static bool counts_total_load(const struct job *j, const struct placement_item *item)
+{
+    return j->request.auto_mem && !has_neighbor(j, gpus_find(j->daemon, item->gpu_uuid));
+}
+
 /* Samples all allocations or none, because a partial sample would skew the mean. */
 static void take_load(struct job *j)
 {
@@ -123,6 +146,10 @@ static void take_load(struct job *j)
     uint64_t sum = 0;
     for (size_t i = 0; i < a->place.count; i++) {
         struct allocation_sample s = samples_of_allocation(j, i);
+        if (!s.load_known && total_load(j, &a->place.items[i], &s.load_percent)) {
+            s.load_known = counts_total_load(j, &a->place.items[i]);
+            a->missed_busy_sample |= !s.load_known && s.load_percent > 0;
+        }
         if (!s.load_known)
             return;
         sum += s.load_percent;
@@ -181,7 +208,9 @@ void samples_fill_exit(struct attempt *a)
 {
     const struct attempt_samples *s = &a->samples;
     a->exit.gpu_mem_peak_bytes = s->mem_peak_bytes;
-    a->exit.gpu_load_known = s->load_count > 0;
+    /* An idle GPU gives a sample even where the driver cannot say who keeps it busy. */
+    bool seen_only_while_idle = a->missed_busy_sample && s->load_sum == 0;
+    a->exit.gpu_load_known = s->load_count > 0 && !seen_only_while_idle;
     if (s->load_count)
         a->exit.gpu_load_percent = (uint32_t)((s->load_sum + s->load_count / 2) / s->load_count);
 }

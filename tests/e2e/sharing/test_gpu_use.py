@@ -2,6 +2,7 @@
 import os
 import pty
 import select
+import shlex
 import signal
 import subprocess
 
@@ -109,6 +110,38 @@ def test_a_busy_job_with_host_pids_is_not_reported_as_always_idle(server):
     until(lambda: divvy.json("usage")["lines"][0]["parts"], "the GPU is released")
     [used] = divvy.json("usage")["lines"]
     assert used["seen_card_hours"] - used["idle_card_hours"] >= used["busy_card_hours"] > 0
+
+
+def train_beside_a_notebook(server, notebook, asks, load):
+    """The driver lists the host's PIDs, and the GPU is idle while the training starts. Returns the completed job."""
+    divvy = server.start("rtx4090:1", "shared")
+    server.sim("fault", "gpu0", "host-pids")
+    server.unmanaged("python3", notebook)
+    server.await_use(1)
+    server.advance(10)
+    training = f"{shlex.quote(str(PROBE))} -q --mem 5G --load {load} --seconds 6000"
+    run = server.interactive(asks, f"read start; {training} & read end; kill $!")
+    until(lambda: divvy.json("queue", "--state", "running")["jobs"], "the job runs")
+    look(divvy)
+    run.stdin.write(b"\n")
+    server.await_use(2, gib=5, load=load // 2)
+    server.advance(100, step=1)
+    run.stdin.write(b"\n")
+    return divvy.wait_state(1, "completed")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("asks", ["--gpus 1", "--gpu-mem 8G"])
+def test_a_busy_job_whose_load_is_unknown_is_not_recorded_as_idle(server, asks):
+    assert train_beside_a_notebook(server, "100M", asks, 95)["exit"]["gpu_load_percent"] is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("notebook", ["100M", "2G"])
+def test_auto_measures_a_busy_job_beside_a_notebook(server, notebook):
+    job = train_beside_a_notebook(server, notebook, "--gpu-mem auto", 25)
+    assert job["exit"]["gpu_load_percent"] > 0
+    assert job["suggested_request"] == "--gpu-mem 7G"
 
 
 @pytest.mark.root
