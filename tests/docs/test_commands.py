@@ -18,6 +18,7 @@ import services
 
 PAGES = sorted(str(page.relative_to(harness.SOURCE))
                for page in (harness.SOURCE / "README.md", *(harness.SOURCE / "docs").rglob("*.md")))
+FIRST_PAGES = ("README.md", "docs/user/quick-start.md", "docs/user/personal-queue.md", "docs/admin/walkthrough.md")
 TRAIN = """#!/usr/bin/python3
 import os, subprocess, sys, time
 if os.environ.get("DIVVY_SLICES"):
@@ -202,7 +203,8 @@ def bash(box: harness.Box, home: pathlib.Path, commands: str) -> None:
     assert done.returncode in (0, 10, VERIFY_STATUS), f"{commands}\n{done.stdout}{done.stderr}"
 
 
-@pytest.mark.parametrize("page", [page for page in PAGES if "".join(map(runnable, blocks(page)))])
+@pytest.mark.parametrize("page", [pytest.param(page, marks=[] if page in FIRST_PAGES else pytest.mark.slow)
+                                  for page in PAGES if "".join(map(runnable, blocks(page)))])
 def test_the_commands_of(page: str, box: harness.Box) -> None:
     divvy, home, port = box.divvy, make_home(box), services.free_port()
     for block in filter(None, map(runnable, blocks(page))):

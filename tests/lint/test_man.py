@@ -13,6 +13,7 @@ PAGES = sorted(MAN.glob("*.[1-8]"))
 
 @pytest.mark.skipif(not shutil.which("groff"), reason="groff is not here")
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+@pytest.mark.slow
 def test_page_formats_without_warnings(page):
     result = subprocess.run(["groff", "-mandoc", "-ww", "-z", "-Tutf8", "-K", "utf8", page],
                           capture_output=True, text=True, check=True)

@@ -260,6 +260,7 @@ def test_pages(api):
     ("POST", "/v1/maintenance", {"action": "rest"}, 400, "invalid", ""),
     ("POST", "/v1/maintenance", {"action": "begin", "gpus": [7]}, 404, "not_found", ""),
 ])
+@pytest.mark.slow
 def test_refusals(api, method, template, body, status, code, query):
     answer = expect(api, method, template, body, status, query, id=4711, gpu=4711)
     assert answer["error"]["code"] == code
