@@ -209,6 +209,7 @@ struct job_attrs {
     bool warns_in_time;      /* that command is a time warning, which no limit may hold back */
     bool has_params;         /* its spec has `params` */
     bool attached;           /* started by `divvy run` */
+    bool cancel_requested;   /* it never runs again, however its attempt ends */
     bool auto_rerun;         /* it has used up its rerun on a whole GPU for lack of memory */
     bool auto_maybe_short;   /* --gpu-mem auto: its part of a GPU may have been too small */
     bool ends_with_booking;  /* no --time; its booking counts (daemon/bookings/bookings.h) */

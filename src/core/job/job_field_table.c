@@ -111,6 +111,7 @@ static const struct job_field table[] = {
     { "may_have_run", AT(may_have_run), 0, STORED },
     { "held_by_restore", AT(held_by_restore), 0, PUBLIC | STORED | SPARSE },
     { "start_failed_wall_us", AT(start_failed_wall_us), FIELD_WALL_MAX_US, STORED },
+    { "cancel_requested", AT(cancel_requested), 0, STORED },
     { "fails_fast", AT(fails_fast), 0, STORED },
     { "gpu_test", AT(gpu_test), 0, STORED },
     { "has_params", AT(has_params), 0, STORED },

@@ -100,6 +100,8 @@ static bool may_run_twice(const struct stop_subject *job)
 
 static bool reruns(const struct stop *s, const struct stop_subject *job)
 {
+    if (job->cancelled)
+        return false;
     if (job->replica) /* its service decides what follows */
         return false;
     if (s->rule == STOP_PREEMPTION && job->never_ran)

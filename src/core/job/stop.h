@@ -75,6 +75,7 @@ struct stop {
 struct stop_subject {
     bool ended_first; /* it ended before any signal of this stop reached it */
     bool never_ran;   /* the stop came before its program was started */
+    bool cancelled;   /* somebody has cancelled it, perhaps after its command had exited */
     bool interactive, replica;
     bool no_requeue, requeue_on_fault;
     uint32_t attempts;    /* so far, with this one, but without those of --retries */

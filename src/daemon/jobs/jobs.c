@@ -550,7 +550,7 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
 
 bool job_may_retry(const struct job *j)
 {
-    return j->retried < j->retries &&
+    return !j->cancel_requested && j->retried < j->retries &&
            (j->verdict == JOB_FAILED || j->verdict == JOB_OOM || j->verdict == JOB_LOST);
 }
 

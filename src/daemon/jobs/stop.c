@@ -30,7 +30,8 @@ static struct stop_subject subject_of(const struct job *j)
     struct store *store = j->daemon->store;
     bool known = store_job_spec(store, j->id, &spec, NULL) == 0;
     (void)store_read_preempted(store, j->id, 0, &preempted, NULL); /* then none is excused */
-    return (struct stop_subject){ .interactive = j->attached,
+    return (struct stop_subject){ .cancelled = j->cancel_requested,
+                                  .interactive = j->attached,
                                   .replica = job_is_replica(&j->facts),
                                   .no_requeue = !known || spec.no_requeue,
                                   .requeue_on_fault = spec.requeue_on_fault,
@@ -348,7 +349,7 @@ int job_requeue(struct job *j, const char *who, struct err *e)
 {
     struct stop s = command_of(j, STOP_REQUEUE, who);
     struct reason why = { .count = 0 };
-    if (!job_would_rerun(j, &s))
+    if (!j->cancel_requested && !job_would_rerun(j, &s))
         return refuse_rerun(j, e);
     if (returns_after_preemption(j)) {
         job_log(j, LOG_NOTE, "requeued by %s, which ends its grace period", who);
@@ -398,15 +399,26 @@ static bool cancel_rerun(struct job *j, const struct stop *s, const struct reaso
     return true;
 }
 
-/* Saved with the cancellation. The command may already have failed, unknown to divvyd. */
-static void forfeit_retries(struct job *j)
+/* The command may already have failed, for a cause that divvyd finds only later. */
+static bool forbid_reruns(struct job *j)
 {
-    j->retries = j->retried;
-    j->auto_rerun |= j->request.auto_mem || auto_sizing_may_replace_share(j);
+    struct err e = ERR_INIT;
+    if (j->cancel_requested)
+        return true;
+    if (!commit_begin_write(j->daemon))
+        return false;
+    j->cancel_requested = true;
+    int r = store_set_why(j->daemon->store, &j->facts, j->why, &e);
+    if (r < 0)
+        job_log(j, LOG_ERROR, "%s", e.text);
+    return r >= 0;
 }
 
-static bool may_run_again(const struct job *j)
+/* Such a job ends as `cancelled`. Any other that is already ending keeps its result. */
+static bool expects_rerun(const struct job *j)
 {
+    if (j->cancel_requested)
+        return false;
     if (j->attempt->requeue || job_may_retry(j))
         return true;
     if (auto_sizing_may_replace_share(j))
@@ -434,11 +446,11 @@ bool job_cancel_for(struct job *j, const struct stop *stop, const char *who, con
     } else if (j->state == JOB_PREPARING) {
         done = cancel_preparing(j, &why);
     } else if (can_be_stopped(j)) {
-        forfeit_retries(j);
-        done = job_stop(j, &s, &why, NULL) == 0;
-    } else if (j->state == JOB_ENDING && may_run_again(j)) {
-        forfeit_retries(j);
-        done = cancel_rerun(j, &s, &why);
+        done = forbid_reruns(j) && job_stop(j, &s, &why, NULL) == 0;
+    } else if (j->state == JOB_ENDING && expects_rerun(j)) {
+        done = forbid_reruns(j) && cancel_rerun(j, &s, &why);
+    } else if (j->state == JOB_ENDING && !forbid_reruns(j)) {
+        done = false;
     } else {
         err_set(e, -EALREADY, "job %s is already ending", job_label(&j->facts).text);
         return false;

@@ -28,7 +28,10 @@ bool job_would_rerun(const struct job *j, const struct stop *s);
  */
 int job_stop(struct job *j, const struct stop *s, const struct reason *why, struct err *e);
 
-/* Ends a job in any live state, for good. `who` is shown as "cancelled by WHO". */
+/*
+ * Ends a job in any live state, for good. `who` is shown as "cancelled by WHO". -EALREADY: the job
+ * is ending and keeps its result, but it does not run again either.
+ */
 bool job_cancel(struct job *j, enum stop_rule rule, const char *who, struct err *e);
 /* The same, with the words that follow WHO, such as "to make room for service chat". */
 bool job_cancel_for(struct job *j, const struct stop *stop, const char *who, const char *purpose,

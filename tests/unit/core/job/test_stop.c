@@ -124,6 +124,14 @@ static void a_preemption_loses_no_job_that_never_ran(void **state)
     assert_true(stop_decide(&s, &job).reruns);
 }
 
+static void no_rule_reruns_a_cancelled_job(void **state)
+{
+    (void)state;
+    struct stop_subject job = { .cancelled = true, .never_ran = true, .requeue_on_fault = true };
+    for (size_t i = 0; i < RULES; i++)
+        assert_false(decide(all_rules[i].rule, job).reruns);
+}
+
 static void repeated_faults_end_a_job_but_preemptions_do_not_count(void **state)
 {
     (void)state;
@@ -162,6 +170,7 @@ int main(void)
         cmocka_unit_test(a_stop_needs_an_author_or_a_beneficiary),
         cmocka_unit_test(only_its_own_request_reruns_a_job_that_had_ended),
         cmocka_unit_test(a_preemption_loses_no_job_that_never_ran),
+        cmocka_unit_test(no_rule_reruns_a_cancelled_job),
         cmocka_unit_test(repeated_faults_end_a_job_but_preemptions_do_not_count),
         cmocka_unit_test(the_exit_shows_whether_the_stop_reached_the_job),
     };
