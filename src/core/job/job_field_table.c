@@ -112,6 +112,7 @@ static const struct job_field table[] = {
     { "held_by_restore", AT(held_by_restore), 0, PUBLIC | STORED | SPARSE },
     { "start_failed_wall_us", AT(start_failed_wall_us), FIELD_WALL_MAX_US, STORED },
     { "cancel_requested", AT(cancel_requested), 0, STORED },
+    { "missed_busy_sample", AT(missed_busy_sample), 0, STORED },
     { "fails_fast", AT(fails_fast), 0, STORED },
     { "gpu_test", AT(gpu_test), 0, STORED },
     { "has_params", AT(has_params), 0, STORED },

@@ -322,7 +322,7 @@ static void take_exit(struct job *j, const struct job_exit *x, enum job_event ev
     const struct reason *why = x->kind == EXIT_CANCELLED ? NULL : &loss;
     struct now now = clock_now();
     j->attempt->exit = *x;
-    samples_fill_exit(j->attempt);
+    samples_fill_exit(j);
     j->attempt->exit_seen_boot_us = now.boot_us;
     if (j->state == JOB_ENDING && j->verdict == JOB_OOM && x->kind == EXIT_OOM)
         why = NULL;                    /* keep the reason, which has its usage and its limit */

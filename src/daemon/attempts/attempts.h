@@ -176,7 +176,7 @@ struct allocation_sample {
 /* The job's own use of allocation `item` of its attempt, in the last snapshot. */
 struct allocation_sample samples_of_allocation(const struct job *j, size_t item);
 /* Copies peak memory and mean utilization into the attempt's exit record. */
-void samples_fill_exit(struct attempt *a);
+void samples_fill_exit(struct job *j);
 
 /* ---- idle_accounting.c ---- */
 

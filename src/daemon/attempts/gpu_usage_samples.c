@@ -139,6 +139,16 @@ static bool counts_total_load(const struct job *j, const struct placement_item *
     return j->request.auto_mem && !has_neighbor(j, gpus_find(j->daemon, item->gpu_uuid));
 }
 
+static void record_missed_sample(struct job *j)
+{
+    struct err e = ERR_INIT;
+    if (j->missed_busy_sample || !commit_begin_write(j->daemon))
+        return;
+    j->missed_busy_sample = true;
+    if (store_set_why(j->daemon->store, &j->facts, j->why, &e) < 0)
+        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+}
+
 /* Samples all allocations or none, because a partial sample would skew the mean. */
 static void take_load(struct job *j)
 {
@@ -148,7 +158,8 @@ static void take_load(struct job *j)
         struct allocation_sample s = samples_of_allocation(j, i);
         if (!s.load_known && total_load(j, &a->place.items[i], &s.load_percent)) {
             s.load_known = counts_total_load(j, &a->place.items[i]);
-            a->missed_busy_sample |= !s.load_known && s.load_percent > 0;
+            if (!s.load_known && s.load_percent > 0)
+                record_missed_sample(j);
         }
         if (!s.load_known)
             return;
@@ -204,12 +215,13 @@ void samples_take(struct daemon *d)
     }
 }
 
-void samples_fill_exit(struct attempt *a)
+void samples_fill_exit(struct job *j)
 {
+    struct attempt *a = j->attempt;
     const struct attempt_samples *s = &a->samples;
     a->exit.gpu_mem_peak_bytes = s->mem_peak_bytes;
     /* An idle GPU gives a sample even where the driver cannot say who keeps it busy. */
-    bool seen_only_while_idle = a->missed_busy_sample && s->load_sum == 0;
+    bool seen_only_while_idle = j->missed_busy_sample && s->load_sum == 0;
     a->exit.gpu_load_known = s->load_count > 0 && !seen_only_while_idle;
     if (s->load_count)
         a->exit.gpu_load_percent = (uint32_t)((s->load_sum + s->load_count / 2) / s->load_count);

@@ -511,8 +511,10 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
     enum job_state verdict = to == JOB_ENDING ? j->verdict : JOB_PENDING;
     if (!why && clears_reason(ev))
         why = &nothing;
-    if (ev == JOB_EV_PLACE) /* saved with the new attempt's other attributes */
+    if (ev == JOB_EV_PLACE) { /* saved with the new attempt's other attributes */
         j->time_warned_us = j->window_stop_us = j->waiting_stop_us = 0;
+        j->missed_busy_sample = false;
+    }
     if (job_write(j, to, verdict, why, now, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
         return false;

@@ -108,7 +108,6 @@ struct attempt {
     struct stop stopped_by;         /* what divvyd stops it for; rule STOP_NONE: it does not */
     int64_t orphans_kill_boot_us;   /* when a dead supervisor's processes get SIGKILL; 0: unset */
     struct attempt_samples samples; /* observed GPU usage */
-    bool missed_busy_sample;        /* its GPU had a load that could not be attributed */
     uint64_t samples_peak_saved;    /* peak memory as last saved in the database */
     int64_t samples_saved_us;       /* boot time of that save */
     struct job_exit exit;           /* kind EXIT_NONE until it is known */

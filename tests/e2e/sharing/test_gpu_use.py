@@ -112,7 +112,7 @@ def test_a_busy_job_with_host_pids_is_not_reported_as_always_idle(server):
     assert used["seen_card_hours"] - used["idle_card_hours"] >= used["busy_card_hours"] > 0
 
 
-def train_beside_a_notebook(server, notebook, asks, load):
+def train_beside_a_notebook(server, notebook, asks, load, ends_unseen=False):
     """The driver lists the host's PIDs, and the GPU is idle while the training starts. Returns the completed job."""
     divvy = server.start("rtx4090:1", "shared")
     server.sim("fault", "gpu0", "host-pids")
@@ -126,14 +126,19 @@ def train_beside_a_notebook(server, notebook, asks, load):
     run.stdin.write(b"\n")
     server.await_use(2, gib=5, load=load // 2)
     server.advance(100, step=1)
+    if ends_unseen:
+        divvy.kill()
     run.stdin.write(b"\n")
+    if ends_unseen:
+        until(lambda: list(divvy.root.glob("var/lib/divvy/jobs/*/exit")), "the job has ended")
+        divvy.start()
     return divvy.wait_state(1, "completed")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("asks", ["--gpus 1", "--gpu-mem 8G"])
-def test_a_busy_job_whose_load_is_unknown_is_not_recorded_as_idle(server, asks):
-    assert train_beside_a_notebook(server, "100M", asks, 95)["exit"]["gpu_load_percent"] is None
+@pytest.mark.parametrize("asks, ends_unseen", [("--gpus 1", False), ("--gpu-mem 8G", False), ("--gpus 1", True)])
+def test_a_busy_job_whose_load_is_unknown_is_not_recorded_as_idle(server, asks, ends_unseen):
+    assert train_beside_a_notebook(server, "100M", asks, 95, ends_unseen)["exit"]["gpu_load_percent"] is None
 
 
 @pytest.mark.slow
