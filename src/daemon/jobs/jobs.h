@@ -62,6 +62,7 @@ struct attempt_mps {
     uint32_t ordinal;        /* of that server's GPU */
     bool client_fault;       /* it did not die; a client had a fatal GPU error */
     bool only_client;        /* no other job used it */
+    bool needs_reconcile;    /* in this round, once every job has learned of a failure */
     char reason[200];
     uint32_t clients;        /* the most that it has had on one GPU, recently */
     int64_t clients_boot_us; /* when it last had that many */

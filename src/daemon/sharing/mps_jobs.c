@@ -207,15 +207,31 @@ static void tick(struct job *j)
     bool cancelled = j->state == JOB_ENDING && !is_launched(j) && !a->exit_seen_boot_us;
     a->mps.ready = ready;
     a->mps.checked_boot_us = checked_us;
-    if (launches || cancelled || (waited && !mps_client_exit_is_unexplained(j)))
-        attempt_reconcile(j);
+    a->mps.needs_reconcile =
+        launches || cancelled || (waited && !mps_client_exit_is_unexplained(j));
 }
 
-void mps_jobs_tick(struct daemon *d)
+static void reconcile(struct job *j)
+{
+    if (!j->attempt->mps.needs_reconcile)
+        return;
+    j->attempt->mps.needs_reconcile = false;
+    attempt_reconcile(j);
+}
+
+/* `step` may end its job. */
+static void each_mps_job(struct daemon *d, void (*step)(struct job *))
 {
     for (size_t i = jobs_active_count(d); i > 0; i--)
         if (i <= jobs_active_count(d) && job_uses_mps(jobs_active(d, i - 1)))
-            tick(jobs_active(d, i - 1));
+            step(jobs_active(d, i - 1));
+}
+
+/* Clients leave only in the second pass, or the last one would be blamed as the only client. */
+void mps_jobs_tick(struct daemon *d)
+{
+    each_mps_job(d, tick);
+    each_mps_job(d, reconcile);
 }
 
 char *mps_job_status_text(const struct job *j)

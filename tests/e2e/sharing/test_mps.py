@@ -196,6 +196,18 @@ def test_a_fault_requeues_the_other_jobs_once(box: harness.Box) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("position", [0, 1])
+def test_the_culprits_only_neighbor_runs_again(box: harness.Box, position: int) -> None:
+    site = Site(box)
+    jobs = [site.submit(), site.submit()]
+    pids = [site.client_of(job) for job in jobs]
+    site.refresh()
+    site.machine.sim("fault", "gpu0", f"xid:31,pid={pids[position]}")
+    assert site.divvy.wait(jobs.pop(position))["attempt"] == 1
+    site.client_of(jobs[0], attempt=2)
+
+
+@pytest.mark.slow
 def test_an_interactive_job_keeps_its_shell_and_gets_a_new_server(box: harness.Box) -> None:
     site = Site(box)
     other = site.submit()
