@@ -68,6 +68,8 @@ void recover_unknown(struct daemon *d, uint64_t job_id, uint32_t attempt);
 bool recover_unknown_end(struct job *j);
 /* After a restore, the time limit in the job's directory is newer than the database's. */
 void recover_time_limit(struct job *j);
+/* Likewise, the directory may have a cancellation that the database lacks. */
+void recover_cancellation(struct job *j);
 /* After a restore, gives a running job's GPU shares the size that they had last. */
 void recover_shares(struct job *j);
 /* Adds to the spec for a job directory what recover_unknown needs and no submission has. */

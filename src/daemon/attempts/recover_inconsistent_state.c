@@ -276,6 +276,14 @@ void recover_time_limit(struct job *j)
         take_limit(j, dir, j->limit_us);
 }
 
+void recover_cancellation(struct job *j)
+{
+    auto_close int dir = -1;
+    if (store_was_restored(j->daemon->store) &&
+        jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) == 0)
+        j->cancel_requested |= jobdir_read_stop(dir, NULL) == JOBDIR_STOP_CANCEL;
+}
+
 /* It may have succeeded, so it is not retried. Its GPU was cleaned up when it ended. */
 bool recover_unknown_end(struct job *j)
 {

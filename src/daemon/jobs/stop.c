@@ -310,6 +310,7 @@ void job_stop_restore(struct job *j)
     job_why(j, &why);
     j->attempt->stopped_by = stop_by_rule(rule_of(&why));
     j->attempt->stopped_by.for_job = why.count ? why.clauses[0].job : 0;
+    j->cancel_requested |= j->attempt->stopped_by.rule == STOP_CANCEL; /* 0.5 did not store it */
 }
 
 /* ---- commands ---- */

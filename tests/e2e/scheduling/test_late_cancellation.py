@@ -79,6 +79,17 @@ def test_while_divvyd_waits_for_the_driver(box, cause, restart):
 
 
 @pytest.mark.slow
+def test_an_earlier_backup_is_restored(box):
+    job, divvy = failed_job_in_its_epilog(box, "retries"), box.divvy
+    divvy.run("backup", "create")
+    divvy.run("cancel", job)
+    divvy.run("backup", "restore", "-y")
+    until(divvy.answers, "divvyd has restarted")
+    (box.folder / "go").touch()
+    assert divvy.wait(job)["attempt"] == 1
+
+
+@pytest.mark.slow
 def test_a_borrower_that_failed_during_a_recall(box):
     gpu = SharedGpu(box, "polling", config=slow_epilog(box))
     borrows = "--gpu-mem", "4G", "--gpu-mem-max", "20G", "--recall-signal", "programs:USR1"  # the signal kills it
