@@ -196,3 +196,8 @@ def test_a_known_fault_is_reported_when_its_scene_no_longer_shows_it(record, req
     for fault in KNOWN_FAULTS:
         assert fault.scene in [scene.name for scene in SCENES]
         assert f"'{fault.name}' no longer fails; remove it from known_faults.py" in judge(record, fault.scene).problems
+
+
+def test_a_program_that_finishes_just_after_sigterm_was_not_killed(record):
+    change(record.jobs["spot"].runs[0], last_words="finished")
+    assert list(oracle.every_stop_is_explained(record)) == []

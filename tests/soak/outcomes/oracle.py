@@ -220,7 +220,7 @@ def every_stop_is_explained(record: Record) -> Iterator[Finding]:
     """SIGTERM comes first and leaves time to save, except where the kernel enforces --mem."""
     explained: dict[tuple[str, int], int] = {}
     for work, run, why in stops(record):
-        if why not in ("fault", "mem") and run.last_words != "saved":
+        if why not in ("fault", "mem") and run.last_words not in ("saved", "finished"):
             kind = "killed without SIGTERM" if run.sigterm == inf else "killed while it saved"
             yield Finding(kind, work.name, run.start, run.stopped)
         if why in ("fault", "command"):
