@@ -18,6 +18,8 @@ QUIET = "--output", "/dev/null"
 
 
 def test_its_divvy_does_with_todays_divvyd_all_that_it_did(box):
+    if os.environ["DIVVY_RELEASE"] == "64b4e49":  # it takes any divvyd's own children for programs that hold the GPU
+        del box.machine.env["DIVVY_SIM_WITH"]
     box.divvy.client = OLD / "divvy"
     story = surface.Story(box)
     story.play()
