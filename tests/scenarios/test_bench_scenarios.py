@@ -59,9 +59,8 @@ def test_a_command_that_bypasses_mps_is_reported(box):
                                '[ -n "$CUDA_MPS_PIPE_DIRECTORY" ] && [ ! -e go ] || exit 0\n'
                                "env -u CUDA_MPS_PIPE_DIRECTORY divvy-probe --seconds 600 >/dev/null 2>&1 &\n"
                                "until [ -e go ]; do sleep 0.1; done; kill $!")
-    warned = harness.until(lambda: [job for job in divvy.json("queue")["jobs"] if "not a client" in (job["reason"] or "")],
-                           "divvyd warns the tenant", every=0.3)
-    divvy.run("attach", warned[0]["id"], "--", "true")  # by now, its supervisor has passed the warning on
+    harness.until(lambda: [job for job in divvy.json("queue")["jobs"] if "not a client" in (job["reason"] or "")],
+                  "divvyd warns the tenant", every=0.3)
     (box.folder / "go").touch()
     out, errors = client.communicate(timeout=4 * harness.PATIENCE)
     assert client.returncode == 0, errors

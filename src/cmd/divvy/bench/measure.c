@@ -5,6 +5,7 @@
 #include "client/command/interrupt.h"
 #include "client/render/table.h"
 #include "client/rpc/interactive_client.h"
+#include "core/job/output/job_notes.h"
 
 struct tenants {
     const struct bench_link *link;
@@ -103,10 +104,27 @@ static uint64_t throttle_reasons(const struct bench_link *l, const char *gpu_uui
     return c ? c->gpu.indicators.slowdown : 0;
 }
 
+/* Returns NULL if the job's notes have none, or cannot be read. */
+static char *latest_advice(const struct bench_link *l, uint64_t job_id)
+{
+    AUTO(job_view) struct job_view job = { .id = 0 };
+    if (client_job(l->client, job_id, &job, NULL) < 0)
+        return NULL;
+    for (size_t i = json_array_size(job.notes); i > 0; i--) {
+        struct job_note note = job_notes_at(job.notes, i - 1);
+        if (note.kind == JOB_NOTE_ADVICE)
+            return text_dup(note.text);
+    }
+    return NULL;
+}
+
+/* divvyd announces a stop in a tenant's output, and anything else in its notes. */
 static void collect_warning(const struct tenants *t, struct bench_result *ret)
 {
     for (uint32_t i = 0; i < t->count && !ret->warning[0]; i++) {
         auto_free char *note = attach_take_last_note(t->jobs[i].sock);
+        if (!note)
+            note = latest_advice(t->link, t->jobs[i].id);
         auto_free char *line = text_sanitize_for_terminal(note ? note : "");
         text_fit(ret->warning, sizeof ret->warning, line);
     }
