@@ -350,6 +350,8 @@ int job_requeue(struct job *j, const char *who, struct err *e)
 {
     struct stop s = command_of(j, STOP_REQUEUE, who);
     struct reason why = { .count = 0 };
+    if (can_be_stopped(j)) /* a restore may have taken an earlier requeue for a cancellation */
+        j->cancel_requested = false;
     if (!j->cancel_requested && !job_would_rerun(j, &s))
         return refuse_rerun(j, e);
     if (returns_after_preemption(j)) {

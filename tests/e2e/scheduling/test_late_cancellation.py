@@ -90,6 +90,18 @@ def test_an_earlier_backup_is_restored(box):
 
 
 @pytest.mark.slow
+def test_a_requeue_that_a_restore_undid_can_be_repeated(box):
+    job, divvy = failed_job_in_its_epilog(box, "retries"), box.divvy
+    divvy.run("backup", "create")
+    divvy.run("requeue", job)
+    divvy.run("backup", "restore", "-y")
+    until(divvy.answers, "divvyd has restarted")
+    divvy.run("requeue", job)
+    (box.folder / "go").touch()
+    assert divvy.wait(job)["attempt"] == 4  # the requeue and both retries
+
+
+@pytest.mark.slow
 def test_a_borrower_that_failed_during_a_recall(box):
     gpu = SharedGpu(box, "polling", config=slow_epilog(box))
     borrows = "--gpu-mem", "4G", "--gpu-mem-max", "20G", "--recall-signal", "programs:USR1"  # the signal kills it
