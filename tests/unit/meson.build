@@ -128,6 +128,7 @@ endif
 wrapped = {
   'core/sched/sched_cost': ['place_request', 'priority_next', 'reserved_capacity_compute', 'allocation_conflicts'],
   'daemon/handlers/handlers': ['map_next'],
+  'host/driver/gpu_openers': ['closedir'],
   'host/jobdir/jobdir': ['faccessat'],
   'libdivvy/divvy': ['malloc', 'calloc', 'asprintf', '__asprintf_chk'],
 }

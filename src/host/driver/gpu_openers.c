@@ -166,22 +166,27 @@ const struct opener_service *opener_service_of(const char *name)
     return NULL;
 }
 
-static struct opener *add_opener(struct openers *h, int proc, pid_t pid)
+static struct opener identify(int proc, pid_t pid)
 {
     struct stat st;
-    for (size_t i = 0; i < h->count; i++)
-        if (h->list[i].pid == pid)
-            return &h->list[i];
-    ARRAY_ROOM(h->list, h->alloc, h->count + 1);
-    struct opener *new = &h->list[h->count++];
-    *new = (struct opener){ .pid = pid, .uid = (uid_t)-1 };
+    struct opener o = { .pid = pid, .uid = (uid_t)-1 };
     auto_free char *path = text_fmt("%d", (int)pid);
     if (proc >= 0 && fstatat(proc, path, &st, 0) == 0)
-        new->uid = st.st_uid;
-    read_comm(proc, pid, new->name, sizeof new->name);
-    read_attempt_id(proc, pid, NULL, new->job, sizeof new->job);
-    new->service = opener_service_of(new->name);
-    return new;
+        o.uid = st.st_uid;
+    read_comm(proc, pid, o.name, sizeof o.name);
+    read_attempt_id(proc, pid, NULL, o.job, sizeof o.job);
+    o.service = opener_service_of(o.name);
+    return o;
+}
+
+static struct opener *add_opener(struct openers *h, const struct opener *o)
+{
+    for (size_t i = 0; i < h->count; i++)
+        if (h->list[i].pid == o->pid)
+            return &h->list[i];
+    ARRAY_ROOM(h->list, h->alloc, h->count + 1);
+    h->list[h->count] = *o;
+    return &h->list[h->count++];
 }
 
 /*
@@ -221,16 +226,12 @@ static const struct node *open_node(const struct nodes *n, int proc, pid_t pid, 
  * Matches this process, and divvyd and its children, which release the GPU on request. The name
  * alone is not trusted.
  */
-static bool is_divvy_process(int proc, pid_t pid)
+static bool is_divvy_process(const struct opener *o)
 {
-    char name[64] = "";
-    struct stat st;
-    auto_free char *path = text_fmt("%d", (int)pid);
-    if (pid == getpid())
+    if (o->pid == getpid())
         return true;
-    read_comm(proc, pid, name, sizeof name);
-    bool named = strcmp(name, "divvyd") == 0 || text_starts(name, "divvyd-");
-    return named && fstatat(proc, path, &st, 0) == 0 && (st.st_uid == 0 || st.st_uid == geteuid());
+    bool named = strcmp(o->name, "divvyd") == 0 || text_starts(o->name, "divvyd-");
+    return named && (o->uid == 0 || o->uid == geteuid());
 }
 
 /* Only a process of the driver's system can have its GPUs open, and init does not. */
@@ -248,9 +249,13 @@ static void add_openers(struct openers *h, const char *driver_root, const struct
         bool hidden = false;
         const struct node *node = open_node(n, dirfd(proc), pid, &hidden);
         h->hidden += hidden && may_use_driver(driver_root, pid);
-        if (!node || is_divvy_process(dirfd(proc), pid))
+        if (!node)
             continue;
-        struct opener *holder = add_opener(h, dirfd(proc), pid);
+        struct opener process = identify(dirfd(proc), pid);
+        /* An exit or an exec since the first look has changed its name, and closed the node. */
+        if (is_divvy_process(&process) || !open_node(n, dirfd(proc), pid, &hidden))
+            continue;
+        struct opener *holder = add_opener(h, &process);
         memcpy(holder->node, node->name, sizeof holder->node);
     }
 }
@@ -261,7 +266,8 @@ static void add_listed(struct openers *h, const struct gpu *c, uint32_t gi, int 
         const struct gpu_process *p = &c->processes[i];
         if ((gi != NOT_AN_INSTANCE && p->gi != gi) || p->pid == getpid())
             continue;
-        struct opener *holder = add_opener(h, proc, p->pid);
+        struct opener process = identify(proc, p->pid);
+        struct opener *holder = add_opener(h, &process);
         holder->listed = true;
         if (!holder->name[0])
             (void)snprintf(holder->name, sizeof holder->name, "%.63s", p->name);

@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <linux/capability.h>
 #include <signal.h>
@@ -226,6 +227,34 @@ static void divvyd_and_the_caller_are_omitted(void **state)
     end(child);
 }
 
+static pid_t exits_when_seen;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+int __real_closedir(DIR *dir);
+int __wrap_closedir(DIR *dir);
+
+/* Ends that process as soon as its descriptors have been read. */
+int __wrap_closedir(DIR *dir)
+{
+    auto_free char *own_thread = text_fmt("../task/%d", (int)exits_when_seen);
+    if (exits_when_seen && faccessat(dirfd(dir), own_thread, F_OK, 0) == 0) {
+        end(exits_when_seen);
+        exits_when_seen = 0;
+    }
+    return __real_closedir(dir);
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+static void a_process_that_exits_during_the_scan_blocks_nothing(void **state)
+{
+    (void)state;
+    AUTO(openers) struct openers h = OPENERS_INIT;
+    exits_when_seen = start("divvyd-cuda", "/dev/nvidia3");
+    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
+    assert_int_equal(exits_when_seen, 0);
+    assert_null(openers_first_blocking(&h));
+}
+
 static void the_display_module_is_named(void **state)
 {
     (void)state;
@@ -297,6 +326,7 @@ int main(void)
         cmocka_unit_test(a_job_is_recognized_by_its_environment),
         cmocka_unit_test(persistenced_alone_does_not_block),
         cmocka_unit_test(divvyd_and_the_caller_are_omitted),
+        cmocka_unit_test(a_process_that_exits_during_the_scan_blocks_nothing),
         cmocka_unit_test(the_display_module_is_named),
         cmocka_unit_test(hidden_processes_of_another_system_do_not_count),
         cmocka_unit_test(hidden_processes_are_reported_and_do_not_block),
