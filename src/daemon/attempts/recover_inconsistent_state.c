@@ -279,9 +279,10 @@ void recover_time_limit(struct job *j)
 void recover_cancellation(struct job *j)
 {
     auto_close int dir = -1;
-    if (store_was_restored(j->daemon->store) &&
-        jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) == 0)
-        j->cancel_requested |= jobdir_read_stop(dir, NULL) == JOBDIR_STOP_CANCEL;
+    struct jobdir_notice notice;
+    if (jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) == 0 &&
+        jobdir_read_stop(dir, &notice) != JOBDIR_STOP_NONE)
+        j->cancel_requested |= notice.job_cancelled;
 }
 
 /* It may have succeeded, so it is not retried. Its GPU was cleaned up when it ended. */

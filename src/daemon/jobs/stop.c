@@ -237,6 +237,7 @@ enum jobdir_stop job_stop_request(const struct job *j, struct jobdir_notice *ret
     job_why(j, &why);
     add_sentence(&sentence, j, j->attempt->stopped_by.rule, &why);
     *ret_notice = notice_of(j);
+    ret_notice->job_cancelled = j->cancel_requested;
     text_fit(ret_notice->note, sizeof ret_notice->note, sentence.buf);
     if (j->verdict == JOB_PREEMPTED)
         return JOBDIR_STOP_PREEMPT;
@@ -350,9 +351,10 @@ int job_requeue(struct job *j, const char *who, struct err *e)
 {
     struct stop s = command_of(j, STOP_REQUEUE, who);
     struct reason why = { .count = 0 };
-    if (can_be_stopped(j)) /* a restore may have taken an earlier requeue for a cancellation */
-        j->cancel_requested = false;
-    if (!j->cancel_requested && !job_would_rerun(j, &s))
+    if (j->cancel_requested)
+        return err_set(e, -EBUSY, "job %s is ending; only running jobs can be requeued",
+                       job_label(&j->facts).text);
+    if (!job_would_rerun(j, &s))
         return refuse_rerun(j, e);
     if (returns_after_preemption(j)) {
         job_log(j, LOG_NOTE, "requeued by %s, which ends its grace period", who);

@@ -287,6 +287,7 @@ static void read_notice(json_t *j, struct jobdir_notice *ret)
         *ret = (struct jobdir_notice){ .signal = (int)signal, .grace_us = grace };
     if (note)
         text_fit(ret->note, sizeof ret->note, note);
+    ret->job_cancelled = json_is_true(json_object_get(j, "job_cancelled"));
 }
 
 enum jobdir_stop jobdir_read_stop(int dir, struct jobdir_notice *ret)
@@ -324,6 +325,8 @@ static void put_notice(json_t *j, const struct jobdir_notice *n)
         json_put_i64(j, "grace_us", n->grace_us);
     if (n->note[0])
         json_put_text(j, "note", n->note);
+    if (n->job_cancelled)
+        json_put_bool(j, "job_cancelled", true);
 }
 
 int jobdir_stop(int dir, enum jobdir_stop reason, const struct jobdir_notice *n, struct err *e)

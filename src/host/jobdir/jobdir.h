@@ -209,6 +209,7 @@ struct jobdir_notice {
     int signal;                 /* 0: none or, with a grace period, the job's --signal */
     int64_t grace_us;           /* delay until SIGTERM; 0 to JOBDIR_GRACE_MAX_US */
     char note[JOBDIR_TEXT_MAX]; /* "": none */
+    bool job_cancelled;         /* for a later divvyd: the job ends, and not only this attempt */
 };
 
 /* ---- note --------------------------------------------------------------- */

@@ -79,26 +79,32 @@ def test_while_divvyd_waits_for_the_driver(box, cause, restart):
 
 
 @pytest.mark.slow
-def test_an_earlier_backup_is_restored(box):
+@pytest.mark.parametrize("restart", [False, True])
+def test_an_earlier_backup_is_restored(box, restart):
     job, divvy = failed_job_in_its_epilog(box, "retries"), box.divvy
     divvy.run("backup", "create")
     divvy.run("cancel", job)
     divvy.run("backup", "restore", "-y")
     until(divvy.answers, "divvyd has restarted")
+    if restart:
+        divvy.kill()
+        divvy.start()
     (box.folder / "go").touch()
     assert divvy.wait(job)["attempt"] == 1
 
 
 @pytest.mark.slow
-def test_a_requeue_that_a_restore_undid_can_be_repeated(box):
+@pytest.mark.parametrize("repeat, attempts", [(False, 3), (True, 4)])
+def test_a_requeue_that_a_restore_undid_costs_no_retry(box, repeat, attempts):
     job, divvy = failed_job_in_its_epilog(box, "retries"), box.divvy
     divvy.run("backup", "create")
     divvy.run("requeue", job)
     divvy.run("backup", "restore", "-y")
     until(divvy.answers, "divvyd has restarted")
-    divvy.run("requeue", job)
+    if repeat:
+        divvy.run("requeue", job)
     (box.folder / "go").touch()
-    assert divvy.wait(job)["attempt"] == 4  # the requeue and both retries
+    assert divvy.wait(job)["attempt"] == attempts
 
 
 @pytest.mark.slow
