@@ -410,8 +410,15 @@ class Divvy:
             return seen if seen["state"] in states else None
         return until(there, f"job {job} is {' or '.join(states)}", patience, 0.05)
 
+    def wait_for_starts(self):
+        """Waits until no job is `starting`. A job's program can act before divvyd has heard of its start."""
+        until(lambda: all(job["state"] != "starting" for job in self.ask("GET", "/v1/jobs")[1]["jobs"]),
+              "divvyd knows of every start")
+
     def limit(self, job, seconds=1):
         """A running job gets a time limit that ends it in so many seconds, or one more."""
+        self.wait_for_starts()
+
         def there():
             ran = time.time() - self.show(job)["start_wall_us"] / 1e6
             done = self.run("change", job, "--time", f"{int(ran) + 1 + seconds}s", check=False)

@@ -180,8 +180,10 @@ def test_jobs_wait_while_a_container_has_lost_its_devices(box, desk):
     desk.shell("divvy start && divvy run --gpus 1 -- divvy-probe", "anna")
     node.chmod(0)
     desk.shell("divvy submit --gpus 1 --array 1-6 -- divvy-probe --mem 1G", "anna")
-    until(lambda: desk.shell("divvy health --json", "anna", check=False).stdout.count("in a container, restart it") >= 2,
-          "health gives the advice")
+    until(lambda: all("in a container, restart it" in str(gpu)
+                      for gpu in json.loads(desk.shell("divvy health --json", "anna", check=False).stdout)["cards"]),
+          "health gives the advice for each GPU")
+    until(lambda: not any(job["addresses"] for job in desk.divvy("queue", user="anna")["jobs"]), "every task waits")
     node.chmod(0o666)
     desk.shell("divvy wait --sweep 2", "anna")
 

@@ -168,6 +168,7 @@ def test_gpu_options_select_among_the_gpus_of_the_job(box):
     for command, words in run_each(run, expected, "--gpus", "3").items():
         assert words[0] == f"visible={expected[command]}" and "-e" not in words, command
     run("--", "docker", "run", "--gpus", "all", "image")
+    box.divvy.wait(2)
     assert "the job has none" in box.divvy.notes(2)
 
 

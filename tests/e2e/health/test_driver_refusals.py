@@ -52,6 +52,7 @@ class Site:
                                           "--load", load)
                         for request in REQUESTS.values()]
         until(lambda: len(self.holders()) == len(REQUESTS), "the jobs hold their memory")
+        self.divvy.wait_for_starts()
         self.pids = self.holders()
 
     def holders(self):

@@ -27,6 +27,7 @@ def job(divvy, out):
                           "--output", out / "log", "--", "sh", "-c",
                           "cat /proc/self/cgroup; echo up; exec sleep 1000")
     until(lambda: (out / "log").exists() and "up" in (out / "log").read_text(), "it runs")
+    divvy.wait_for_starts()
     return number
 
 

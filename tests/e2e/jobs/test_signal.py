@@ -15,6 +15,7 @@ def begin(divvy, box, text, *options):
     path.write_text("#!/bin/bash\n" + text)
     job = divvy.submit("-o", box.folder / "log", *options, path)
     until(lambda: "ready" in said(box), "its program listens")
+    divvy.wait_for_starts()
     return job
 
 
@@ -64,8 +65,10 @@ def test_running_tasks_of_an_array(divvy, box):
     text = "trap 'echo $SLURM_ARRAY_TASK_ID; exit 0' USR1; echo ready; while :; do sleep 0.05; done\n"
     job = begin(divvy, box, "#SBATCH --array=1-3%2\n" + text, "--append")
     until(lambda: said(box).count("ready") == 2, "two run")
+    divvy.wait_for_starts()
     divvy.run("signal", "USR1", f"{job}_2")
     until(lambda: said(box).count("ready") == 3, "the third has its place")
+    divvy.wait_for_starts()
     divvy.run("signal", "USR1", job)
     assert divvy.wait(job + 2)["state"] == divvy.wait(job)["state"] == "completed"
     assert sorted(word for word in said(box) if word != "ready") == ["1", "2", "3"]

@@ -101,6 +101,7 @@ def test_results_that_a_crash_left_behind_block_removal_until_the_next_job(divvy
     (snapshot / "since").touch()
     assert f"divvy run --chdir '{snapshot}/tree' -- true" in remove(divvy, snapshot).stderr
     divvy.run("run", "--chdir", snapshot / "tree", "--", "true")
+    divvy.wait(job + 1)
     assert remove(divvy, snapshot).returncode == 0
     assert (project / "runs/model").read_text() == "saved\n"
 

@@ -60,7 +60,9 @@ class Server:
             gpu = look(self.divvy)[0]
             return (len(gpu["processes"]) == processes and gpu["mem_used_bytes"] >= gib << 30
                     and (gpu["load_percent"] or 0) >= load and gpu["processes"])
-        return until(reached, f"gpu0 has {processes} processes, {gib} GiB and {load} % load")
+        seen = until(reached, f"gpu0 has {processes} processes, {gib} GiB and {load} % load")
+        self.divvy.wait_for_starts()
+        return seen
 
     def advance(self, seconds, step=10):
         for _ in range(seconds // step):

@@ -277,6 +277,7 @@ def test_a_hung_monitor_is_replaced(box: harness.Box) -> None:
     site.client_of(job)
     server = site.server()
     monitor = ancestor(server, 2)
+    site.divvy.wait_for_starts()
     os.kill(monitor, signal.SIGSTOP)
     until(lambda: clock.move(1) or site.divvy.ask("GET", f"/v1/jobs/{job}")[1]["state"] != "running",
           "the job is stopped", every=0.002)

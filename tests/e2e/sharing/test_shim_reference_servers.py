@@ -24,6 +24,7 @@ def run_90_percent(server, user, gpus, *options):
     before = len(largest())
     job = server.divvy("submit", "--gpu-mem", "6G", *options, "--", "sh", "-c", TAKES_90_PERCENT, user=user)["id"]
     until(lambda: len(largest()) > before, "the job has its memory", every=0.1)
+    until(lambda: server.divvy("show", job)["state"] == "running", "divvyd knows of its start")
     assert max(largest()) <= 6 * GIB
     assert total_seen(server.shell(f"divvy logs {job}", user).stdout) == 6 * GIB
     more = server.shell(f"divvy attach {job} -- divvy-probe --mem 1G", user, check=False)

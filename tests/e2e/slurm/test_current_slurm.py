@@ -125,6 +125,7 @@ wait
 END
 sbatch --parsable job""").stdout)
     harness.until(lambda: shell("ls ready").stdout, "the step runs")
+    divvy.wait_for_starts()
     shell(f"scancel --signal=USR1 {option} {job}")
     divvy.wait(job)
     assert shell("cat got").stdout == f"{receiver}\n"
