@@ -279,10 +279,14 @@ void recover_time_limit(struct job *j)
 void recover_cancellation(struct job *j)
 {
     auto_close int dir = -1;
-    struct jobdir_notice notice;
-    if (jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) == 0 &&
-        jobdir_read_stop(dir, &notice) != JOBDIR_STOP_NONE)
-        j->cancel_requested |= notice.job_cancelled;
+    struct jobdir_notice notice = { .job_cancelled = false };
+    if (jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) == 0)
+        (void)jobdir_read_stop(dir, &notice); /* usually there is none */
+    if (!notice.job_cancelled || j->cancel_requested)
+        return;
+    if (j->state == JOB_ENDING) /* the backup may have a rerun, which this withdraws */
+        (void)job_cancel(j, STOP_CANCEL, "", NULL);
+    j->cancel_requested = true;
 }
 
 /* It may have succeeded, so it is not retried. Its GPU was cleaned up when it ended. */

@@ -44,8 +44,7 @@ void attempts_sweep(struct daemon *d)
             struct job *j = jobs_active(d, i - 1);
             if (j->state == JOB_ENDING)
                 job_stop_restore(j);
-            else
-                recover_cancellation(j);
+            recover_cancellation(j);
             attempt_reconcile(j);
             if (j->attempt && j->state == JOB_ENDING && !j->attempt->exit_seen_boot_us) {
                 j->attempt->stop = true; /* the previous divvyd's request may be lost */

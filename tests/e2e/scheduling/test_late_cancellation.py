@@ -94,6 +94,18 @@ def test_an_earlier_backup_is_restored(box, restart):
 
 
 @pytest.mark.slow
+def test_the_backup_was_made_during_a_requeue(box):
+    job, divvy = failed_job_in_its_epilog(box, "retries"), box.divvy
+    divvy.run("requeue", job)
+    divvy.run("backup", "create")
+    divvy.run("cancel", job)
+    divvy.run("backup", "restore", "-y")
+    until(divvy.answers, "divvyd has restarted")
+    (box.folder / "go").touch()
+    assert divvy.wait(job)["attempt"] == 1
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("repeat, attempts", [(False, 3), (True, 4)])
 def test_a_requeue_that_a_restore_undid_costs_no_retry(box, repeat, attempts):
     job, divvy = failed_job_in_its_epilog(box, "retries"), box.divvy
