@@ -8,6 +8,7 @@ import pytest
 import harness
 from harness import until
 from host import require
+from queries import look
 
 CONFIG = "mode_hold: 0s\ncards: {default: {pool: queue, mode: auto}}\ndriver_timeout: 2s\n"
 
@@ -202,6 +203,7 @@ def test_what_is_held_against_a_card_outlives_divvyd(server: Neighbours) -> None
     server.run_on()
     server.box.machine.sim("fault", "gpu1", "lost")
     is_in(divvy, 1, "lost")
+    look(divvy)  # the XID alone makes it lost, but a reset shows only between two readings
     server.box.machine.sim("fault", "gpu1", "none")
     assert [event["over"] for event in is_in(divvy, 1, "ok")["events"] if event["number"] == 95] == ["a reset"]
 

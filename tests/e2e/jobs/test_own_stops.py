@@ -59,6 +59,7 @@ def test_divvy_run_waits_for_a_background_process_to_save(divvy, box):
     (box.folder / "both.sh").write_text(BOTH + "exit 3\n")
     done = divvy.run("run", "--", "sh", "both.sh", cwd=box.folder, check=False)
     assert (done.returncode, done.stdout) == (3, "trained\n")
+    divvy.wait(1)
     assert "other processes" not in done.stderr and "other processes: sh" in divvy.notes(1)
     assert (box.folder / "first").exists()
 

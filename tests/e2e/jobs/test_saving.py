@@ -299,6 +299,7 @@ def test_a_request_for_a_checkpoint_kills_no_launcher(divvy, box):
     out = box.folder / "out"
     job = divvy.submit("-o", out, "--", *LAUNCHED, cwd=box.folder)
     until(lambda: out.exists() and "up" in out.read_text(), "it trains")
+    divvy.wait_for_starts()
     divvy.run("signal", "USR1", job)
     assert divvy.wait(job)["state"] == "completed"
     assert (box.folder / "log").read_text() == "saved\n"

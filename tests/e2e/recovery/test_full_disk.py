@@ -74,6 +74,7 @@ def test_jobs_leases_and_gpus_can_be_controlled(box, disk, resource):
     divvy.run("lease", "gpu4")
     cancelled, requeued, signalled, limited = (divvy.submit(*GPU, *PROBE, "1G") for _ in range(4))
     until(lambda: gpu_processes(box) == 4, "all jobs use their GPU")
+    divvy.wait_for_starts()
     with exhausted(disk, resource):
         assert "no room left" in divvy.run("submit", "--", "true", check=False).stderr
         divvy.run("cancel", cancelled)

@@ -70,7 +70,7 @@ def test_keys_change_while_a_request_is_open_and_their_removal_is_reported(box, 
     chat = services.apply(**settings)
     chat.run("show", "--wait", "60s")
     held, old = HeldRequest(port), chat.view()["endpoint"]["job"]
-    spec = json.loads(run("grep", "-rh", "kill_grace_us", *box.divvy.root.glob(f"**/jobs/{old}*")).stdout)
+    spec = json.loads(run("grep", "-rh", "kill_grace_us", *box.divvy.root.glob(f"var/lib/divvy/jobs/{old}.*")).stdout)
     assert spec["kill_grace_us"] == 86_400_000_000  # the drain time, up to a day
 
     def update(*words):

@@ -127,6 +127,7 @@ def test_a_borrower_is_requeued_until_there_is_room_for_its_peak(box, mechanism)
     script = (f"{PROBE} --quiet --mem 12G --seconds 600 & until [ -e step ]; do sleep 0.1; done; "
               f"[ ${{DIVVY_ATTEMPT#*.}} = 1 ] || exit 3; {PROBE} --quiet --mem 3G --seconds 600")
     job = gpu.divvy.submit(*BORROWER, "--", "sh", "-c", script)
+    gpu.divvy.wait_state(job, "running")
     gpu.until(lambda: gpu.divvy.show(job).get("share_borrowed_bytes", 0) > 8 * GIB, "it borrows")
     other = gpu.start("--gpu-mem", "11G")
     assert gpu.divvy.show(job)["reason"] is None, "it need not return anything"

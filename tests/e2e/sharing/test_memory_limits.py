@@ -43,6 +43,7 @@ def test_who_takes_half_as_much_again_is_told_and_ended_and_his_neighbour_is_not
     fine = clock.now()  # the last moment at which nobody was told
     over = submit(box.divvy, "4G", "6G")
     harness.until(lambda: held(box.divvy) > 9 * 1024, "both have their memory")
+    box.divvy.wait_for_starts()
     card = look(box.divvy)[0]["shared"]
     assert [share["used_bytes"] >> 30 for share in card["shares"]] == [3, 6]
     assert box.divvy.show(kept)["share_used_bytes"] >> 30 == 3
@@ -104,6 +105,7 @@ def test_its_output_says_once_that_it_has_too_much_and_how_it_ended(box: harness
                             f"printf 'epoch 3'; exec {PROBE} --mem 6G --seconds 600 > /dev/null",
                             user=65534 if os.geteuid() == 0 else None)
     harness.until(lambda: held(box.divvy) > 6 * 1024, "it has its memory")
+    box.divvy.wait_for_starts()
     look(box.divvy)
     assert "it has 6.1 GiB, over its limit of 4.0 GiB" in box.divvy.run("show", over).stdout
     follow(box.divvy, clock, lambda: box.divvy.show(over)["reason"] is not None)
@@ -151,6 +153,7 @@ def test_memory_that_is_not_known_is_held_against_nobody(box: harness.Box) -> No
     box.divvy.start()
     over = submit(box.divvy, "4G", "6G")
     harness.until(lambda: held(box.divvy) > 6 * 1024, "it has its memory")
+    box.divvy.wait_for_starts()
     for _ in range(16):
         look(box.divvy)
         clock.move(1)

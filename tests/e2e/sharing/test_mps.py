@@ -58,6 +58,7 @@ class Site:
                      set(self.pids()), f"attempt {attempt} of job {job} is a client").pop()
 
     def refresh(self) -> dict:
+        self.divvy.wait_for_starts()
         return self.divvy.ask("GET", "/v1/inventory?fresh=true")[1]
 
     def assert_nothing_left(self) -> None:
