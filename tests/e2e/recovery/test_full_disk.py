@@ -36,7 +36,7 @@ def disk(box):
 
 @contextlib.contextmanager
 def exhausted(disk, resource, refill=True):
-    """Uses up all "blocks" or "inodes", and with `refill` every one that is freed later."""
+    """Uses up all "blocks" or "inodes", and with `refill` those that are freed later, unless Divvy is faster."""
     junk, names, done = disk / "junk", itertools.count(), threading.Event()
 
     def take():
@@ -255,4 +255,5 @@ def test_a_sweep_that_ends_shows_its_results(box, machine, disk, resource, tmp_p
     assert results() == expected
     history = divvy.json("history")["jobs"]
     assert sorted(job["params"]["code"] for job in history) == ["0", "1"]
-    assert [job.get("result") for job in history] == [None, None]
+    for job in history:  # a task can record its result in the space that the other has just freed
+        assert job.get("result") in (None, {"last_line": f"score {job['params']['code']}"})
