@@ -52,6 +52,7 @@ unit_tests = [
   ['host/jobdir', jobdir_dep, ['fsync_policy', 'jobdir']],
   ['host/servicedir', servicedir_dep, ['servicedir']],
   ['host/shimdir', shimdir_dep, ['shimdir']],
+  ['host/tcp', tcp_dep, ['connection_set']],
   ['slurm/client', slurm_client_dep, ['gpu_gres', 'job_rows', 'submit_command']],
   ['slurm/conf', slurm_conf_dep, ['check', 'allocatable_gres_counts', 'gpu_config_compare', 'node_summary', 'node_weight',
     'parser', 'room_gres']],

@@ -6,10 +6,10 @@
 #include <microhttpd.h>
 #include <stdarg.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "base/log.h"
 #include "cmd/exporter/basic_auth.h"
+#include "host/tcp/connection_set.h"
 
 #define CONNECTION_MEMORY (16u * 1024u) /* a request's headers must fit */
 #define PLAIN "text/plain; charset=utf-8"
@@ -17,19 +17,12 @@
 static const char front_page[] =
     "<!DOCTYPE html><title>Divvy</title><p><a href=\"/metrics\">Metrics of Divvy</a></p>\n";
 
-struct connection {
-    int fd;
-    int64_t since_boot_us; /* start of the current step */
-    struct connection *prev, *next;
-};
-
 struct server {
     struct MHD_Daemon *mhd;
     struct web_config web;
     struct basic_auth guard;
     struct scrape *scrape;
-    pthread_mutex_t lock; /* protects the connection list */
-    struct connection *connections;
+    struct connection_set *connections;
 };
 
 static void log_mhd(void *ctx, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
@@ -44,55 +37,27 @@ static void log_mhd(void *ctx, const char *fmt, va_list ap)
 
 /* ---- connections ---- */
 
-static void restart_timeout(struct server *s, struct connection *v)
-{
-    (void)pthread_mutex_lock(&s->lock);
-    v->since_boot_us = clock_now().boot_us;
-    (void)pthread_mutex_unlock(&s->lock);
-}
-
-static void on_connection(void *ctx, struct MHD_Connection *mhd, void **context,
+static void on_connection(void *set, struct MHD_Connection *mhd, void **context,
                           enum MHD_ConnectionNotificationCode what)
 {
-    struct server *s = ctx;
-    struct connection *v = *context;
-    (void)pthread_mutex_lock(&s->lock);
-    if (what == MHD_CONNECTION_NOTIFY_STARTED) {
-        const union MHD_ConnectionInfo *info =
-            MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD);
-        v = mem_new(sizeof *v);
-        *v = (struct connection){ .fd = info->connect_fd,
-                                  .since_boot_us = clock_now().boot_us,
-                                  .next = s->connections };
-        if (v->next)
-            v->next->prev = v;
-        s->connections = v;
-        *context = v;
-    } else if (v) {
-        if (v->next)
-            v->next->prev = v->prev;
-        *(v->prev ? &v->prev->next : &s->connections) = v->next;
-        free(v);
-        *context = NULL;
-    }
-    (void)pthread_mutex_unlock(&s->lock);
+    if (what == MHD_CONNECTION_NOTIFY_STARTED)
+        *context = connection_set_add(
+            set, MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
+    else
+        connection_set_remove(set, take_ptr(*context));
+}
+
+static void restart_timeout(struct server *s, struct MHD_Connection *mhd)
+{
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+    if (info)
+        connection_set_restart_timeout(s->connections, info->socket_context);
 }
 
 void server_expire_connections(struct server *s)
 {
-    int64_t oldest_us = clock_now().boot_us - SERVER_STEP_S * CLOCK_SECOND;
-    (void)pthread_mutex_lock(&s->lock);
-    for (struct connection *v = s->connections; v; v = v->next)
-        if (v->since_boot_us < oldest_us)
-            (void)shutdown(v->fd, SHUT_RDWR); /* its thread notices and closes it */
-    (void)pthread_mutex_unlock(&s->lock);
-}
-
-static struct connection *connection_of(struct MHD_Connection *mhd)
-{
-    const union MHD_ConnectionInfo *info =
-        MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
-    return info ? info->socket_context : NULL;
+    connection_set_expire(s->connections, SERVER_STEP_S * CLOCK_SECOND);
 }
 
 /* ---- responses ---- */
@@ -193,16 +158,13 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const c
 {
     struct server *s = ctx;
     struct reply r = { .status = 0, .body = TEXT_INIT };
-    struct connection *v = connection_of(mhd);
     (void)version;
     (void)upload;
     (void)upload_size;
     (void)context;
-    if (v)
-        restart_timeout(s, v);
+    restart_timeout(s, mhd);
     route(s, mhd, url, method, &r);
-    if (v)
-        restart_timeout(s, v);
+    restart_timeout(s, mhd);
     enum MHD_Result done = send_reply(s, mhd, &r);
     text_done(&r.body);
     return done;
@@ -211,11 +173,9 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const c
 static void on_completed(void *ctx, struct MHD_Connection *mhd, void **context,
                          enum MHD_RequestTerminationCode how)
 {
-    struct connection *v = connection_of(mhd);
     (void)context;
     (void)how;
-    if (v)
-        restart_timeout(ctx, v);
+    restart_timeout(ctx, mhd);
 }
 
 /* ---- TLS ---- */
@@ -278,8 +238,8 @@ static struct MHD_Daemon *start_mhd(struct server *s, int listen_fd)
         MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL |
             MHD_USE_ITC | MHD_USE_ERROR_LOG | (w->cert ? MHD_USE_TLS : 0u),
         0, NULL, NULL, on_request, s, MHD_OPTION_EXTERNAL_LOGGER, log_mhd, NULL,
-        MHD_OPTION_LISTEN_SOCKET, listen_fd, MHD_OPTION_NOTIFY_CONNECTION, on_connection, s,
-        MHD_OPTION_NOTIFY_COMPLETED, on_completed, s, MHD_OPTION_CONNECTION_LIMIT,
+        MHD_OPTION_LISTEN_SOCKET, listen_fd, MHD_OPTION_NOTIFY_CONNECTION, on_connection,
+        s->connections, MHD_OPTION_NOTIFY_COMPLETED, on_completed, s, MHD_OPTION_CONNECTION_LIMIT,
         SERVER_CONNECTIONS_MAX, MHD_OPTION_PER_IP_CONNECTION_LIMIT, SERVER_BY_ADDRESS_MAX,
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)SERVER_STEP_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
         (size_t)CONNECTION_MEMORY, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
@@ -289,7 +249,7 @@ static void server_free(struct server *s)
 {
     basic_auth_done(&s->guard);
     web_config_done(&s->web);
-    (void)pthread_mutex_destroy(&s->lock); /* all threads have ended */
+    connection_set_free(s->connections);
     free(s);
 }
 
@@ -299,8 +259,7 @@ int server_start(int listen_fd, struct web_config *take_web, struct scrape *scra
     if (server_check(take_web, e) < 0)
         return -EINVAL;
     struct server *s = mem_new(sizeof *s);
-    *s = (struct server){ .web = *take_web, .scrape = scrape };
-    (void)pthread_mutex_init(&s->lock, NULL); /* cannot fail on Linux */
+    *s = (struct server){ .web = *take_web, .scrape = scrape, .connections = connection_set_new() };
     basic_auth_init(&s->guard, &s->web);
     s->mhd = start_mhd(s, listen_fd);
     if (!s->mhd) {
@@ -323,6 +282,7 @@ int server_stop(struct server *s)
     if (!s)
         return -1;
     int listen_fd = MHD_quiesce_daemon(s->mhd);
+    connection_set_close_all(s->connections);
     MHD_stop_daemon(s->mhd);
     server_free(s);
     return listen_fd;

@@ -5,8 +5,14 @@
 
 #include "base/macros.h"
 #include "cmd/web/assets.h"
+#include "host/tcp/connection_set.h"
 
 #define JSON_TYPE "application/json"
+
+struct http_server {
+    struct MHD_Daemon *mhd;
+    struct connection_set *connections;
+};
 
 static const char *const security_headers[][2] = {
     { "Content-Security-Policy",
@@ -183,23 +189,42 @@ static enum MHD_Result on_accept(void *ctx, const struct sockaddr *peer, socklen
     return !site->accepts || site->accepts(site->ctx, peer) ? MHD_YES : MHD_NO;
 }
 
-int http_server_start(int listen_fd, struct http_site *site, struct MHD_Daemon **ret, struct err *e)
+static void on_connection(void *set, struct MHD_Connection *mhd, void **context,
+                          enum MHD_ConnectionNotificationCode what)
 {
-    struct MHD_Daemon *server = MHD_start_daemon(
+    if (what == MHD_CONNECTION_NOTIFY_STARTED)
+        *context = connection_set_add(
+            set, MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
+    else
+        connection_set_remove(set, take_ptr(*context));
+}
+
+int http_server_start(int listen_fd, struct http_site *site, struct http_server **ret,
+                      struct err *e)
+{
+    auto_free struct http_server *server = mem_new(sizeof *server);
+    server->connections = connection_set_new();
+    server->mhd = MHD_start_daemon(
         MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL |
             MHD_USE_ITC,
         0, on_accept, site, on_request, site, MHD_OPTION_LISTEN_SOCKET, listen_fd,
         MHD_OPTION_URI_LOG_CALLBACK, on_target, NULL, MHD_OPTION_NOTIFY_COMPLETED, on_completed,
         NULL, MHD_OPTION_CONNECTION_LIMIT, HTTP_CONNECTIONS_MAX, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
         site->hosts.on_network ? HTTP_BY_ADDRESS_MAX : 0u, MHD_OPTION_CONNECTION_TIMEOUT,
-        HTTP_IDLE_S, MHD_OPTION_END);
-    if (!server)
+        HTTP_IDLE_S, MHD_OPTION_NOTIFY_CONNECTION, on_connection, server->connections,
+        MHD_OPTION_END);
+    if (!server->mhd) {
+        connection_set_free(server->connections);
         return err_set(e, -EIO, "the HTTP server cannot start");
-    *ret = server;
+    }
+    *ret = take_ptr(server);
     return 0;
 }
 
-void http_server_stop(struct MHD_Daemon *server)
+void http_server_stop(struct http_server *server)
 {
-    MHD_stop_daemon(server);
+    connection_set_close_all(server->connections);
+    MHD_stop_daemon(server->mhd);
+    connection_set_free(server->connections);
+    free(server);
 }

@@ -21,7 +21,7 @@
 #define HTTP_IDLE_S 20u
 
 struct MHD_Connection;
-struct MHD_Daemon;
+struct http_server;
 
 struct http_call {
     const char *method;
@@ -58,8 +58,8 @@ struct http_site {
 };
 
 /* Serves `site` (borrowed) on a listening socket, which the server owns on success. */
-int http_server_start(int listen_fd, struct http_site *site, struct MHD_Daemon **ret,
+int http_server_start(int listen_fd, struct http_site *site, struct http_server **ret,
                       struct err *e);
-void http_server_stop(struct MHD_Daemon *server);
+void http_server_stop(struct http_server *server);
 
 #endif

@@ -94,7 +94,7 @@ static int serve_user(const struct session *s, const struct web_options *o, cons
                               .handle = user_site_handle,
                               .accepts = user_site_accepts,
                               .ctx = &user };
-    struct MHD_Daemon *server = NULL;
+    struct http_server *server = NULL;
     struct client *daemon = NULL;
     if ((!user.cluster && client_open(s->root, &daemon, e) < 0) || login_init(&user.login, e) < 0)
         return e->code;
@@ -161,7 +161,7 @@ static int serve_board(const struct session *s, const struct web_options *o, con
 {
     AUTO(divvyd_config) struct divvyd_config config = { .driver_root = NULL };
     AUTO(board) struct board board = { BOARD_INIT, .root = s->root, .host = host };
-    struct MHD_Daemon *server = NULL;
+    struct http_server *server = NULL;
     if (read_config(s, &config, e) < 0 || drop_root(e) < 0)
         return e->code;
     board.config = &config;

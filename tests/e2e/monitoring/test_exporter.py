@@ -15,6 +15,7 @@ import pytest
 import exporting
 import harness
 from exporting import HASH, PROGRAM
+from malformed_requests import malformed_requests
 
 PAGE = "# HELP divvy_up It is.\n# TYPE divvy_up gauge\ndivvy_up 1\n"
 
@@ -140,6 +141,17 @@ def test_a_renewed_certificate_counts_without_a_restart(stand_in, exporter, cert
     one.process.send_signal(signal.SIGHUP)
     harness.until(lambda: "tls_server_confg" in one.log.read_text(), "it says what is wrong")
     assert subject() == ["renewed"]
+
+
+@pytest.mark.slow
+def test_a_reload_survives_malformed_requests(stand_in, exporter):
+    """A client that switches to HTTPS before the exporter does sends such requests."""
+    one = exporter()
+    with malformed_requests(one.port):
+        for reloads in range(1, 100):
+            one.process.send_signal(signal.SIGHUP)
+            harness.until(lambda: one.listens() and one.log.read_text().count("listening") > reloads, "it has reloaded")
+    harness.until(lambda: one.curl() == (200, PAGE), "it serves the metrics")
 
 
 def test_a_file_that_was_emptied_opens_nothing(stand_in, exporter):

@@ -11,6 +11,7 @@ import pytest
 
 import harness
 from harness import until
+from malformed_requests import malformed_requests
 from web_process import WebProcess
 
 FOREIGN = "https://site.example"
@@ -210,6 +211,15 @@ def test_no_other_program_can_answer_the_link_on_ipv6(divvy):
     assert refused.returncode == 1 and "already in use" in refused.stderr
     with WebProcess(divvy, "--port", 0) as page, pytest.raises(OSError, match="already in use"):
         socket.create_server(("::1", page.port), family=socket.AF_INET6)
+
+
+@pytest.mark.slow
+def test_it_exits_cleanly_amid_idle_clients_and_malformed_requests(divvy):
+    for _ in range(50):
+        with WebProcess(divvy, "--port", 0) as page:
+            with socket.create_connection(("127.0.0.1", page.port)), malformed_requests(page.port):
+                page.process.terminate()
+                assert page.process.wait(harness.PATIENCE) == 0
 
 
 # ---- the wall board ----
