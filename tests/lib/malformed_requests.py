@@ -20,8 +20,9 @@ def malformed_requests(port):
             try:
                 with socket.create_connection(("127.0.0.1", port), harness.PATIENCE) as client:
                     client.sendall(REQUEST)
-                    if client.recv(4096):
-                        rejected.set()
+                    client.shutdown(socket.SHUT_WR)  # libmicrohttpd 0.9.72 would wait for more
+                    client.recv(4096)  # libmicrohttpd 1.0 closes the connection without a response
+                    rejected.set()
             except ConnectionRefusedError:
                 return  # another test may get the port next
             except OSError:
