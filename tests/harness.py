@@ -102,15 +102,15 @@ def on_terminal(command, env, columns=80, lines=50, enough=None, patience=PATIEN
     if pid == 0:
         fcntl.ioctl(0, termios.TIOCSWINSZ, struct.pack("HHHH", lines, columns, 0, 0))
         os.execve(str(command[0]), [str(word) for word in command], {**env, "TERM": "linux"})
-    drawn, end = "", time.monotonic() + patience
+    received, drawn, end = b"", "", time.monotonic() + patience
     try:
         while time.monotonic() < end and not (enough and enough(drawn)):
             if select.select([terminal], [], [], 0.2)[0]:
                 try:
-                    drawn += re.sub(r"\x1b[\[(][0-9;?]*[A-Za-z]", "" if not enough else " ",
-                                    os.read(terminal, 65536).decode(errors="replace"))
+                    received += os.read(terminal, 65536)  # it may end within a character or an escape sequence
                 except OSError:
                     break  # it ended, and its terminal with it
+                drawn = re.sub(r"\x1b[\[(][0-9;?]*[A-Za-z]", " " if enough else "", received.decode(errors="replace"))
     finally:
         try:
             os.kill(pid, signal.SIGKILL)

@@ -1,4 +1,5 @@
 """terminal.py - a pseudo-terminal that a test reads and types on."""
+import codecs
 import os
 import pty
 import re
@@ -19,15 +20,19 @@ class Terminal:
             os.execvp(program[0], [os.path.basename(program[0]), *map(str, (*program[1:], *words))])
         os.set_inheritable(self.fd, False)  # or a later child would keep it open
         self.seen = ""
+        self.decoder = codecs.getincrementaldecoder("utf-8")()  # a read may end within a character
 
     def read(self, patience=0.1):
         ready, _, _ = select.select([self.fd], [], [], patience)
         try:
-            piece = os.read(self.fd, 65536).decode() if ready else None
+            received = os.read(self.fd, 65536) if ready else None
         except OSError:  # the other side is closed
-            piece = ""
-        self.seen += piece or ""
-        return piece
+            received = b""
+        if received == b"":
+            return ""
+        piece = self.decoder.decode(received or b"")
+        self.seen += piece
+        return piece or None
 
     def until(self, pattern):
         def there():
