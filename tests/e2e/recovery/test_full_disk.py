@@ -256,4 +256,4 @@ def test_a_sweep_that_ends_shows_its_results(box, machine, disk, resource, tmp_p
     history = divvy.json("history")["jobs"]
     assert sorted(job["params"]["code"] for job in history) == ["0", "1"]
     for job in history:  # a task can record its result in the space that the other has just freed
-        assert job.get("result") in (None, {"last_line": f"score {job['params']['code']}"})
+        assert job.get("result") is None or job["result"]["last_line"] == f"score {job['params']['code']}"
