@@ -60,18 +60,17 @@ static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
     int r = subprocess_read_result(fd, &end, &e);
     bool held = r == 0 && children_check_result(&end, "the GPU memory limit helper", &e) == 0;
     t->end = sd_event_source_disable_unref(t->end);
-    if (m && m->share_limits_enforced != held) {
+    t->repeat = end.late || end.signal == SIGKILL; /* no answer, so what is known still holds */
+    if (m && !t->repeat) {
         m->share_limits_enforced = held;
         gpus_invalidate(t->daemon);
-    }
-    if (m)
         log_result(m);
+    }
     bool is_unexpected = !held && end.status != MEMORY_LIMIT_NONE;
     if (m && is_unexpected)
         log_line(LOG_NOTE, "gpu%" PRIu32 ": %s", m->row.ordinal, e.text);
     if (held)
         gpu_memory_limits_sweep(t->daemon);
-    t->repeat = end.late || end.signal == SIGKILL;
     if (t->awaited)
         resume_launches(t->daemon);
     return 0;
