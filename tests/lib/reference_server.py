@@ -25,6 +25,7 @@ BOOT = """
 mount -t tmpfs -o mode=755 none layers
 mount --bind "$0" programs
 mkdir -p plugins/cuda && mount --bind "$0/shim/" plugins/cuda  # programs/shim links there
+[ ! -d "$0/freeze" ] || { mkdir -p plugins/freeze && mount --bind "$0/freeze/" plugins/freeze; }
 for dir in /etc /var/lib; do
     mkdir -p layers/upper$dir layers/work$dir
     mount -t overlay -o lowerdir=$dir,upperdir=$PWD/layers/upper$dir,workdir=$PWD/layers/work$dir none $dir

@@ -12,11 +12,17 @@ OLD = pathlib.Path(os.environ["DIVVY_RELEASED"]).resolve() / "src"
 CONFIG = "mode_hold: 0s\ngpus:\n  default: {pool: queue, mode: auto}\n"
 QUIET = "--output", "/dev/null"
 BEFORE_0_5 = os.environ["DIVVY_RELEASE"] == "a5f721b2"
+BEFORE_0_6 = BEFORE_0_5 or os.environ["DIVVY_RELEASE"] == "20566477"
 
 
 def only_before_0_5(test):
     """The test is of a feature that 0.4.0 lacks."""
     return test if BEFORE_0_5 else None
+
+
+def only_before_0_6(test):
+    """The test is of a feature that 0.5.0 lacks."""
+    return test if BEFORE_0_6 else None
 
 
 def switch_to(divvy, programs):
@@ -148,7 +154,7 @@ def test_the_release_reads_frozen_jobs(divvy, box):
     switch_to(divvy, OLD)
     divvy.run("backup", "create", box.folder / "copy.db")
     project.write({"../go": ""})
-    outputs = {ended: "submitted", running: "submitted", pending: "edited", plain: "plain\n"}
+    outputs = {ended: "submitted", running: "submitted", pending: "edited" if BEFORE_0_6 else "submitted", plain: "plain\n"}
     for job, output in outputs.items():
         assert project.finish(job).endswith(output)
     assert divvy.run("history").stdout.count("completed") == len(outputs)
@@ -175,6 +181,7 @@ def test_the_release_reads_jobs_that_rule_out_a_slice(box):
     assert divvy.show(divvy.submit("--again", ended))["no_mig"]
 
 
+@only_before_0_6
 def test_the_released_daemon_refuses_to_freeze(divvy, box):
     project = Project(divvy, box.folder / "project")
     project.commit({"train.sh": "false", "jobs": "-- sh train.sh\n"})

@@ -4,6 +4,7 @@
 
     queue/       the queue's directory, as in personal.py
     files.json   the project with its snapshot, but without .git; git keeps neither times nor modes
+    shown.json   each job as `divvy show` gave it; since 0.6.0
 
 The queue has these jobs:
 
@@ -76,16 +77,19 @@ def restore(stored, queue, home):
     return project
 
 
-def record(target):
+def record(target, submissions=SUBMISSIONS, at_rest=STATES):
     shutil.rmtree(target, ignore_errors=True)
     with harness.Box() as box, personal.desk(box) as server:
         home = box.folder / "home" / personal.USER
         queue = personal.start(server)
-        server.shell(f"set -e; {SUBMISSIONS}", personal.USER)
-        harness.until(lambda: states(server.divvy("queue", "--all", user=personal.USER)) == STATES, "the queue is at rest")
+        server.shell(f"set -e; {submissions}", personal.USER)
+        harness.until(lambda: states(server.divvy("queue", "--all", user=personal.USER)) == at_rest, "the queue is at rest")
+        shown = [server.divvy("show", job + 1, user=personal.USER) for job in range(len(at_rest))]
         server.shell("divvy stop", personal.USER)
         personal.store(box, queue, target)
         shutil.rmtree(home / NAME / ".git")
         paths = sorted((home / NAME).rglob("*"))
-        text = json.dumps({str(path.relative_to(home / NAME)): describe(path) for path in paths}, indent=1)
-        (target / "files.json").write_text(text.replace(str(home), personal.HOME).replace(str(box.folder), "/box") + "\n")
+        files = {str(path.relative_to(home / NAME)): describe(path) for path in paths}
+        for name, value in ("files", files), ("shown", shown):
+            text = json.dumps(value, indent=1).replace(str(home), personal.HOME).replace(str(box.folder), "/box")
+            (target / f"{name}.json").write_text(text + "\n")

@@ -27,6 +27,12 @@ def lines(path):
     return path.read_text().splitlines()
 
 
+def place_of_tasks(stored):
+    """Since 0.6.0, the tasks of a measured sweep with %1 keep whole GPUs."""
+    (task,) = (job for job in json.loads((stored / "jobs.json").read_text())["jobs"] if job["id"] == 3)
+    return {"need": "gpu1/shared.7gb", "cards": "gpu1"}[task["request"]["kind"]]
+
+
 def test_its_pending_work_runs_as_it_was_submitted(box, stored):
     divvy, home = box.divvy, box.folder
     box.machine.up(*personal.GPUS)
@@ -53,7 +59,7 @@ def test_its_pending_work_runs_as_it_was_submitted(box, stored):
                   "the jobs and their end commands end")
     assert [divvy.known_state(job) for job in range(1, 10)] == ["completed"] * 5 + ["failed"] + ["completed"] * 3
     assert {path.name: path.read_text() for path in home.glob("lr*.out") if path.stat().st_size} == {
-        f"lr{lr}-seed{seed}.out": f"[{lr}][{seed}][green][{lr}][{seed}][gpu1/shared.7gb]"
+        f"lr{lr}-seed{seed}.out": f"[{lr}][{seed}][green][{lr}][{seed}][{place_of_tasks(stored)}]"
         for lr, seed in (("0.1", 3), ("0.01", 1), ("0.01", 2), ("0.01", 3))}
     assert [(home / f"divvy-{job}.out").read_text() for job in (7, 8, 9)] == [
         "[batch][two words][green][][][gpu1/shared.4gb]", "[batch][whole][green][][][gpu1]",
@@ -79,4 +85,4 @@ def test_its_owner_finds_it_in_the_home_directory(box, stored):
         assert server.divvy("start", user=personal.USER)["root"] == str(queue)
         assert sorted(os.listdir(queue.parent)) == sorted([link, directory])
         server.shell("divvy wait 7 8", personal.USER)
-        assert lines(home / "lr0.01-seed2.out") == ["[0.01][2][green][0.01][2][gpu1/shared.7gb]"]
+        assert lines(home / "lr0.01-seed2.out") == [f"[0.01][2][green][0.01][2][{place_of_tasks(stored)}]"]
