@@ -74,8 +74,13 @@ char *gpu_model_profiles_text(const struct gpu_model *b)
                          ? " does not support MIG"
                          : " does not list its profiles while MIG is off; an operator can enable "
                            "it with: divvy mode GPU slices");
+    uint32_t named = 0;
     for (uint32_t i = 0; i < b->profile_count; i++)
-        text_addf(&t, "%s%s", i ? ", " : " has ", b->profiles[i].name);
+        if (b->profiles[i].name[0])
+            text_addf(&t, "%s%s", named++ ? ", " : " has ", b->profiles[i].name);
+    if (named < b->profile_count)
+        text_addf(&t, "%s profiles for which the driver reports no name; run 'divvy doctor'",
+                  named ? ", and" : " has");
     return text_take(&t);
 }
 

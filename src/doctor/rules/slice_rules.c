@@ -68,7 +68,31 @@ static void no_compute(const struct facts *f, struct findings *ret)
     }
 }
 
+static bool has_unnamed_profile(const struct facts *f, size_t i)
+{
+    const struct gpu_model *b = &f->inv.gpus[i].gpu.gpu_model;
+    for (uint32_t k = 0; k < b->profile_count; k++)
+        if (!b->profiles[k].name[0])
+            return true;
+    return false;
+}
+
+static void unnamed_profiles(const struct facts *f, struct findings *ret)
+{
+    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
+    if (!gpu_selection_find(f, has_unnamed_profile, &s))
+        return;
+    struct finding *x =
+        finding_add(ret, "the driver reports MIG profiles of %s without a name", s.names.buf);
+    finding_why(x,
+                "Jobs and layouts cannot ask for these profiles. Install another driver than %s, "
+                "and report the fault to Divvy's maintainers with a support bundle:",
+                f->inv.driver_version);
+    finding_next(x, "sudo divvy doctor --bundle snapshot.tar");
+}
+
 const struct rule slice_rules[] = {
+    { "profile-without-name", SEVERITY_TROUBLE, unnamed_profiles },
     { "mig-empty", SEVERITY_TROUBLE, mig_empty },
     { "slice-without-compute", SEVERITY_TROUBLE, no_compute },
     { NULL },

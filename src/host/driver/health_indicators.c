@@ -79,12 +79,12 @@ static void read_fabric(const struct library *lib, nvmlDevice_t dev, struct gpu 
 {
     nvmlGpuFabricInfoV_t v2 = { .version = FABRIC_INFO_V2 };
     nvmlGpuFabricInfo_t v1 = { .state = 0 };
-    if (lib->nvmlDeviceGetGpuFabricInfoV &&
-        lib->nvmlDeviceGetGpuFabricInfoV(dev, &v2) == NVML_SUCCESS)
-        c->indicators.fabric = fabric_of(v2.state, v2.status);
-    else if (lib->nvmlDeviceGetGpuFabricInfo &&
-             lib->nvmlDeviceGetGpuFabricInfo(dev, &v1) == NVML_SUCCESS)
+    if (lib->nvmlDeviceGetGpuFabricInfo &&
+        lib->nvmlDeviceGetGpuFabricInfo(dev, &v1) == NVML_SUCCESS)
         c->indicators.fabric = fabric_of(v1.state, v1.status);
+    else if (lib->nvmlDeviceGetGpuFabricInfoV &&
+             lib->nvmlDeviceGetGpuFabricInfoV(dev, &v2) == NVML_SUCCESS)
+        c->indicators.fabric = fabric_of(v2.state, v2.status);
 }
 
 void driver_read_health_indicators(const struct library *lib, nvmlDevice_t dev, struct gpu *c)

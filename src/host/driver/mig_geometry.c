@@ -20,7 +20,7 @@ struct profile_info {
     char name[96];
 };
 
-/* The fields that v1, v2 and v3 share by name, at other offsets. */
+/* The fields that v1 and v2 share by name, at other offsets. */
 #define COPY_GI(ret, info)                                                                         \
     do {                                                                                           \
         (ret)->id = (info).id;                                                                     \
@@ -64,29 +64,20 @@ static void name_by_size(struct profile_info *t, unsigned int index)
                    suffix_of(index));
 }
 
+/* Version 2 is the oldest with a name. Drivers 550 and 555 leave it empty in version 3. */
 static nvmlReturn_t query_profile(const struct library *lib, nvmlDevice_t dev, unsigned int index,
                                   struct profile_info *ret)
 {
-    nvmlGpuInstanceProfileInfo_v3_t v3 = { .version =
-                                               NVML_TAG(nvmlGpuInstanceProfileInfo_v3_t, 3) };
     nvmlGpuInstanceProfileInfo_v2_t v2 = { .version =
                                                NVML_TAG(nvmlGpuInstanceProfileInfo_v2_t, 2) };
     nvmlGpuInstanceProfileInfo_t v1;
     nvmlReturn_t r = NVML_ERROR_FUNCTION_NOT_FOUND;
-    if (lib->nvmlDeviceGetGpuInstanceProfileInfoV) {
-        r = lib->nvmlDeviceGetGpuInstanceProfileInfoV(dev, index, &v3);
-        if (r == NVML_SUCCESS) {
-            COPY_GI(ret, v3);
-            memcpy(ret->name, v3.name, sizeof ret->name);
-            return r;
-        }
-        if (library_try_older(r))
-            r = lib->nvmlDeviceGetGpuInstanceProfileInfoV(dev, index, &v2);
-        if (r == NVML_SUCCESS) {
-            COPY_GI(ret, v2);
-            memcpy(ret->name, v2.name, sizeof ret->name);
-            return r;
-        }
+    if (lib->nvmlDeviceGetGpuInstanceProfileInfoV)
+        r = lib->nvmlDeviceGetGpuInstanceProfileInfoV(dev, index, &v2);
+    if (r == NVML_SUCCESS) {
+        COPY_GI(ret, v2);
+        memcpy(ret->name, v2.name, sizeof ret->name);
+        return r;
     }
     if (library_try_older(r) && lib->nvmlDeviceGetGpuInstanceProfileInfo) {
         r = lib->nvmlDeviceGetGpuInstanceProfileInfo(dev, index, &v1);

@@ -367,6 +367,12 @@ static void mig_vm(struct facts *f, bool wrong)
 
 /* ---- slices ---- */
 
+static void unnamed_profile(struct facts *f, bool wrong)
+{
+    if (wrong)
+        gpu(f, 1)->gpu_model.profiles[2].name[0] = '\0';
+}
+
 static void mig_empty(struct facts *f, bool wrong)
 {
     gpu_turn(&f->inv.gpus[1], true);
@@ -720,6 +726,7 @@ static const struct example {
     { "mig-blocked-by-drm", mig_drm },
     { "mig-blocked-by-service", mig_service },
     { "mig-in-virtual-machine", mig_vm },
+    { "profile-without-name", unnamed_profile },
     { "mig-empty", mig_empty },
     { "slice-without-compute", no_compute },
     { "visible-none", visible_none },

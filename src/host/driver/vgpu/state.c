@@ -10,6 +10,7 @@ static int by_value(const void *a, const void *b)
     return *(const uint8_t *)a - *(const uint8_t *)b;
 }
 
+/* Only version 2 takes the size of the buffer, and the mode whose placements are wanted. */
 static void read_placements(const struct library *lib, nvmlDevice_t dev, struct vgpu_type *t)
 {
     unsigned int ids[VGPU_PLACEMENT_MAX + 1];
@@ -110,12 +111,12 @@ static enum vgpu_scheduler read_scheduler(const struct library *lib, nvmlDevice_
     nvmlVgpuSchedulerGetState_t v1 = { .schedulerPolicy = 0 };
     nvmlVgpuSchedulerStateInfo_v2_t v2 = { .engineId = NVML_VGPU_SCHEDULER_ENGINE_TYPE_GRAPHICS };
     unsigned int policy = VGPU_SCHEDULER_UNKNOWN;
-    if (lib->nvmlDeviceGetVgpuSchedulerState_v2 &&
-        lib->nvmlDeviceGetVgpuSchedulerState_v2(dev, &v2) == NVML_SUCCESS)
-        policy = v2.schedulerPolicy;
-    else if (lib->nvmlDeviceGetVgpuSchedulerState &&
-             lib->nvmlDeviceGetVgpuSchedulerState(dev, &v1) == NVML_SUCCESS)
+    if (lib->nvmlDeviceGetVgpuSchedulerState &&
+        lib->nvmlDeviceGetVgpuSchedulerState(dev, &v1) == NVML_SUCCESS)
         policy = v1.schedulerPolicy;
+    else if (lib->nvmlDeviceGetVgpuSchedulerState_v2 &&
+             lib->nvmlDeviceGetVgpuSchedulerState_v2(dev, &v2) == NVML_SUCCESS)
+        policy = v2.schedulerPolicy;
     return policy <= VGPU_SCHEDULER_FIXED_SHARE ? (enum vgpu_scheduler)policy
                                                 : VGPU_SCHEDULER_UNKNOWN;
 }

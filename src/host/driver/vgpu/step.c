@@ -96,11 +96,12 @@ static nvmlReturn_t set_scheduler(const struct change *c)
     nvmlVgpuSchedulerSetState_t v1 = { .schedulerPolicy = c->s->value };
     nvmlVgpuSchedulerState_v2_t v2 = { .engineId = NVML_VGPU_SCHEDULER_ENGINE_TYPE_GRAPHICS,
                                        .schedulerPolicy = c->s->value };
-    nvmlReturn_t r = lib->nvmlDeviceSetVgpuSchedulerState_v2
-                         ? lib->nvmlDeviceSetVgpuSchedulerState_v2(c->dev, &v2)
+    nvmlReturn_t r = lib->nvmlDeviceSetVgpuSchedulerState
+                         ? lib->nvmlDeviceSetVgpuSchedulerState(c->dev, &v1)
                          : NVML_ERROR_FUNCTION_NOT_FOUND;
-    return library_try_older(r) && lib->nvmlDeviceSetVgpuSchedulerState
-               ? lib->nvmlDeviceSetVgpuSchedulerState(c->dev, &v1)
+    /* A driver that has version 2 may have retired version 1. */
+    return r != NVML_SUCCESS && lib->nvmlDeviceSetVgpuSchedulerState_v2
+               ? lib->nvmlDeviceSetVgpuSchedulerState_v2(c->dev, &v2)
                : r;
 }
 
