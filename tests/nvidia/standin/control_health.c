@@ -1,0 +1,111 @@
+/* Requests for ECC errors and repaired memory. The firmware answers them, so the headers rule. */
+#include <string.h>
+
+#include "base/macros.h"
+
+#include "control.h"
+
+#define AMPERE 8
+
+/* The libraries report ECC errors only with a recent InfoROM. */
+enum { INFOROM_VERSION = 7, INFOROM_SUBVERSION = 16 };
+
+static NV_STATUS require_ecc(const struct request *r)
+{
+    return gpus_model(r->gpu)->ecc ? NV_OK : NV_ERR_NOT_SUPPORTED;
+}
+
+static NV_STATUS get_inforom_version(const struct request *r)
+{
+    NV2080_CTRL_GPU_GET_INFOROM_OBJECT_VERSION_PARAMS *p = r->parameters;
+    p->version = INFOROM_VERSION;
+    p->subversion = INFOROM_SUBVERSION;
+    return require_ecc(r);
+}
+
+static NV_STATUS get_ecc_status(const struct request *r)
+{
+    NV2080_CTRL_GPU_QUERY_ECC_STATUS_PARAMS *p = r->parameters;
+    for (size_t i = 0; i < ARRAY_LEN(p->units); i++)
+        p->units[i] = (NV2080_CTRL_GPU_QUERY_ECC_UNIT_STATUS){ .enabled = NV_TRUE,
+                                                               .scrubComplete = NV_TRUE,
+                                                               .supported = NV_TRUE };
+    return require_ecc(r);
+}
+
+static NV_STATUS get_ecc_configuration(const struct request *r)
+{
+    NV2080_CTRL_GPU_QUERY_ECC_CONFIGURATION_PARAMS *p = r->parameters;
+    p->currentConfiguration = p->defaultConfiguration = NV2080_CTRL_GPU_ECC_CONFIGURATION_ENABLED;
+    return require_ecc(r);
+}
+
+static NV_STATUS get_volatile_errors(const struct request *r)
+{
+    NV2080_CTRL_ECC_GET_VOLATILE_COUNTS_PARAMS *p = r->parameters;
+    const struct sim_gpu *c = gpus_at(r->gpu);
+    uint32_t gi = objects_scope(r->object).gi;
+    *p = (NV2080_CTRL_ECC_GET_VOLATILE_COUNTS_PARAMS){
+        .sramUncSecDedUni = gi == SIM_NO_INSTANCE ? c->errors.sram : c->gi[gi].sram_errors,
+        .dramUncTot = c->errors.memory,
+    };
+    return require_ecc(r);
+}
+
+static NV_STATUS get_lifetime_errors(const struct request *r)
+{
+#ifdef NV2080_CTRL_CMD_ECC_GET_ECI_COUNTERS
+    NV2080_CTRL_ECC_GET_ECI_COUNTERS_PARAMS *p = r->parameters;
+#else
+    NV2080_CTRL_ECC_GET_CLIENT_EXPOSED_COUNTERS_PARAMS *p = r->parameters;
+#endif
+    memset(p, 0, sizeof *p);
+    p->sramSecDedUncorrectedUnique = gpus_at(r->gpu)->errors.sram_ever;
+    p->dramUncorrectedTotal = gpus_at(r->gpu)->errors.memory_ever;
+    return require_ecc(r);
+}
+
+static NV_STATUS get_remapped_rows(const struct request *r)
+{
+    NV2080_CTRL_FB_GET_REMAPPED_ROWS_PARAMS *p = r->parameters;
+    if (gpus_model(r->gpu)->cc_major < AMPERE)
+        return NV_ERR_NOT_SUPPORTED;
+    memset(p, 0, sizeof *p);
+    while (p->entryCount < gpus_at(r->gpu)->errors.rows && p->entryCount < ARRAY_LEN(p->entries))
+        p->entries[p->entryCount++].source = NV2080_CTRL_FB_REMAPPED_ROW_SOURCE_DBE_FIELD;
+    if (gpus_has_fault(r->gpu, SIM_FAULT_REMAP_PENDING))
+        p->flags |= DRF_DEF(2080, _CTRL_FB_GET_REMAPPED_ROWS_FLAGS, _PENDING, _TRUE);
+    if (gpus_has_fault(r->gpu, SIM_FAULT_REMAP_FAILED))
+        p->flags |= DRF_DEF(2080, _CTRL_FB_GET_REMAPPED_ROWS_FLAGS, _FAILURE, _TRUE);
+    return require_ecc(r);
+}
+
+/* GPUs before Ampere retire pages instead. */
+static NV_STATUS get_retired_pages(const struct request *r)
+{
+    NV2080_CTRL_FB_GET_OFFLINED_PAGES_PARAMS *p = r->parameters;
+    if (gpus_model(r->gpu)->cc_major >= AMPERE)
+        return NV_ERR_NOT_SUPPORTED;
+    memset(p, 0, sizeof *p);
+    p->bRetirementPending = gpus_has_fault(r->gpu, SIM_FAULT_RETIRE_PENDING);
+    if (p->bRetirementPending)
+        p->retirementPending =
+            DRF_DEF(2080, _CTRL_FB_GET_OFFLINED_PAGES_RETIREMENT_PENDING, _DBE, _TRUE);
+    return require_ecc(r);
+}
+
+const struct control health_controls[] = {
+    { NV2080_CTRL_CMD_GPU_QUERY_INFOROM_ECC_SUPPORT, 0, require_ecc },
+    CONTROL(NV2080, GPU_GET_INFOROM_OBJECT_VERSION, get_inforom_version),
+    CONTROL(NV2080, GPU_QUERY_ECC_STATUS, get_ecc_status),
+    CONTROL(NV2080, GPU_QUERY_ECC_CONFIGURATION, get_ecc_configuration),
+    CONTROL(NV2080, ECC_GET_VOLATILE_COUNTS, get_volatile_errors),
+#ifdef NV2080_CTRL_CMD_ECC_GET_ECI_COUNTERS
+    CONTROL(NV2080, ECC_GET_ECI_COUNTERS, get_lifetime_errors),
+#else
+    CONTROL(NV2080, ECC_GET_CLIENT_EXPOSED_COUNTERS, get_lifetime_errors),
+#endif
+    CONTROL(NV2080, FB_GET_REMAPPED_ROWS, get_remapped_rows),
+    CONTROL(NV2080, FB_GET_OFFLINED_PAGES, get_retired_pages),
+    { 0 },
+};

@@ -1,0 +1,65 @@
+#include "paths.h"
+
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/macros.h"
+#include "sim/driver_root.h"
+
+#include "gpus.h"
+
+static bool is_file(const struct stat *st, const char *path)
+{
+    struct stat other;
+    return stat(path, &other) == 0 && other.st_dev == st->st_dev && other.st_ino == st->st_ino;
+}
+
+/* The simulated libraries have the same names, and a link can give NVIDIA's any other. */
+enum caller paths_caller(const void *address)
+{
+    Dl_info library;
+    struct stat st;
+    if (!dladdr(address, &library) || stat(library.dli_fname, &st) < 0)
+        return CALLER_OTHER;
+    if (is_file(&st, INSTALLED "/lib/libnvidia-ml.so.1"))
+        return CALLER_NVML;
+    return is_file(&st, INSTALLED "/cuda/libcuda.so.1") ? CALLER_CUDA : CALLER_OTHER;
+}
+
+static bool is_driver_path(const char *path)
+{
+    static const char *const prefixes[] = { "/dev/nvidia",         "/dev/char",
+                                            "/proc/driver/nvidia", "/proc/devices",
+                                            "/proc/modules",       "/sys/bus/pci",
+                                            "/sys/module/nvidia" };
+    for (size_t i = 0; path && i < ARRAY_LEN(prefixes); i++)
+        if (text_starts(path, prefixes[i]))
+            return true;
+    return false;
+}
+
+static bool is_capability(const char *path)
+{
+    return text_starts(path, "/proc/driver/nvidia/capabilities/gpu") ||
+           text_starts(path, "/dev/nvidia-caps/");
+}
+
+char *paths_move(const char *path, const void *caller_address)
+{
+    if (!is_driver_path(path) || paths_caller(caller_address) == CALLER_OTHER)
+        return NULL;
+    if (!gpus_enter())
+        return file_under(INSTALLED "/no-machine", path);
+    char *moved = file_under(gpus_root(), path);
+    /*
+     * The module creates an instance and its capabilities in one step. Here the files follow the
+     * state, and their creator may not have got that far, or may have been killed.
+     */
+    if (is_capability(path) && access(moved, F_OK) < 0 && machine_is_writable(gpus_machine()))
+        (void)sim_root_sync(gpus_machine(), NULL); /* or the file stays missing */
+    gpus_leave();
+    return moved;
+}
