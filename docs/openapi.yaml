@@ -1027,6 +1027,9 @@ paths:
         delayed; a refusal says how much is possible. A running job's GPU shares are resized by a
         change that has only `request`, with the new `mem_bytes`, and `gpu_mem_max_bytes`, or one of
         them. The response then waits until the new limit is in force.
+
+        In another user's job, operators can change the resources, limits and scheduling. Any other
+        key, such as `name`, `append`, `argv` or `on_end`, is refused with status 403.
       parameters:
         - {$ref: "#/components/parameters/Id"}
       requestBody:
@@ -2638,6 +2641,7 @@ components:
         nominal_us: {type: integer, description: "The length by which the job is admitted and classed as short or long. Absent if that is `limit_us`."}
         bound_us: {type: integer, description: "With `soft_defaults`: how far `limit_us` can grow while other jobs slow down this job on a shared GPU. Absent for other jobs"}
         extended_us: {type: integer, description: "The part of `limit_us` that was added in this attempt, for time lost to other jobs on a shared GPU or by release 0.4. Absent if none"}
+        changed_by: {type: string, description: "The last user other than its owner who changed, held, released or requeued it. Absent if there is none"}
         held_by_restore: {type: boolean, description: "It was held because a backup was restored, and has not been released. Absent for other jobs"}
         soft_mem: {type: boolean, description: "It is running, and `mem_bytes` applies only while the host is short of RAM and the job exceeds `needs_mem_bytes`. Absent for other jobs"}
         ends_with_booking: {type: boolean, description: "It was submitted without a time limit for a booking, and cannot run in overtime. It gets at least the rest of a booking in which it starts. Absent for other jobs"}

@@ -489,6 +489,7 @@ static void rows_fields(struct table *t, const struct job_view *v)
     for (size_t i = 0; (what = job_fields_show(v, &i, &words)); text_clear(&words))
         row(t, what, words.buf);
     row(t, "recall signal", v->recall_signal);
+    row(t, "changed by", v->changed_by);
 }
 
 static void row_preempted(struct table *t, const struct job_view *v, int64_t now_wall_us)

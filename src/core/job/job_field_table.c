@@ -31,6 +31,8 @@ enum {
     SPARSE = 1 << 8,      /* omitted even from a view if it is unset */
     CHANGEABLE = 1 << 9,  /* a waiting job's value can be changed */
     BATCH_ONLY = 1 << 10, /* refused for an attached job */
+    /* With CHANGEABLE: also in another user's job. Never for text that the job's programs get. */
+    BY_OPERATORS = 1 << 11,
 };
 
 struct job_field {
@@ -64,16 +66,18 @@ static const struct job_field table[] = {
     { "uid", AT(uid), UINT32_MAX, PUBLIC | REQUIRED | NUMBER },
     { "gid", AT(gid), UINT32_MAX, PUBLIC | NUMBER },
     { "name", AT(name), JOB_NAME_MAX, IN_SPEC | ALWAYS | PUBLIC | REQUIRED | CHANGEABLE },
-    { "account", AT(account), JOB_ACCOUNT_MAX, IN_SPEC | ALWAYS | PUBLIC | CHANGEABLE },
-    { "qos", AT(qos), JOB_QOS_MAX, IN_SPEC | PUBLIC | CHANGEABLE },
-    { "card", AT(request.gpu), 0, IN_SPEC | PUBLIC | STORED | CHANGEABLE,
+    { "account", AT(account), JOB_ACCOUNT_MAX,
+      IN_SPEC | ALWAYS | PUBLIC | CHANGEABLE | BY_OPERATORS },
+    { "qos", AT(qos), JOB_QOS_MAX, IN_SPEC | PUBLIC | CHANGEABLE | BY_OPERATORS },
+    { "card", AT(request.gpu), 0, IN_SPEC | PUBLIC | STORED | CHANGEABLE | BY_OPERATORS,
       gpu_model_patterns_check },
-    { "together", AT(request.together), 0, IN_SPEC | PUBLIC | STORED | CHANGEABLE },
+    { "together", AT(request.together), 0, IN_SPEC | PUBLIC | STORED | CHANGEABLE | BY_OPERATORS },
     { "gpu_mem_max_bytes", AT(request.mem_max_bytes), INT64_MAX,
-      IN_SPEC | PUBLIC | STORED | CHANGEABLE },
+      IN_SPEC | PUBLIC | STORED | CHANGEABLE | BY_OPERATORS },
     { "gpu_mem_min_bytes", AT(request.mem_min_bytes), INT64_MAX,
-      IN_SPEC | PUBLIC | STORED | SPARSE | CHANGEABLE },
-    { "gpu_mem_auto", AT(request.auto_mem), 0, IN_SPEC | PUBLIC | STORED | SPARSE | CHANGEABLE,
+      IN_SPEC | PUBLIC | STORED | SPARSE | CHANGEABLE | BY_OPERATORS },
+    { "gpu_mem_auto", AT(request.auto_mem), 0,
+      IN_SPEC | PUBLIC | STORED | SPARSE | CHANGEABLE | BY_OPERATORS,
       NOT_FOR_REPLICAS("--gpu-mem auto, which measures jobs that end") },
     { "auto_peak_mib", AT(gpu_estimate.peak_mib), UINT32_MAX, STORED },
     { "auto_load_percent", AT(gpu_estimate.load_percent), UINT32_MAX, STORED },
@@ -83,24 +87,28 @@ static const struct job_field table[] = {
     { "gpu_mem_uneven", AT(gpu_estimate.uneven), 0, PUBLIC | STORED | SPARSE },
     { "gpu_mem_maybe_short", AT(auto_maybe_short), 0, PUBLIC | STORED | SPARSE },
     { "auto_rerun", AT(auto_rerun), 0, STORED },
-    { "dedicated", AT(request.dedicated), 0, IN_SPEC | PUBLIC | STORED | SPARSE | CHANGEABLE },
-    { "no_mig", AT(request.no_mig), 0, IN_SPEC | PUBLIC | STORED | SPARSE | CHANGEABLE },
-    { "no_shim", AT(request.no_shim), 0, IN_SPEC | PUBLIC | STORED | CHANGEABLE },
+    { "dedicated", AT(request.dedicated), 0,
+      IN_SPEC | PUBLIC | STORED | SPARSE | CHANGEABLE | BY_OPERATORS },
+    { "no_mig", AT(request.no_mig), 0,
+      IN_SPEC | PUBLIC | STORED | SPARSE | CHANGEABLE | BY_OPERATORS },
+    { "no_shim", AT(request.no_shim), 0, IN_SPEC | PUBLIC | STORED | CHANGEABLE | BY_OPERATORS },
     { "try_shim", AT(request.try_shim), 0, IN_SPEC | PUBLIC | STORED },
-    { "mps", AT(request.mps), 0, IN_SPEC | PUBLIC | STORED | CHANGEABLE },
-    { "nice", AT(nice), JOB_NICE_MAX, IN_SPEC | PUBLIC | STORED | NUMBER | SHOWN | CHANGEABLE },
+    { "mps", AT(request.mps), 0, IN_SPEC | PUBLIC | STORED | CHANGEABLE | BY_OPERATORS },
+    { "nice", AT(nice), JOB_NICE_MAX,
+      IN_SPEC | PUBLIC | STORED | NUMBER | SHOWN | CHANGEABLE | BY_OPERATORS },
     { "retries", AT(retries), JOB_RETRIES_MAX,
-      IN_SPEC | PUBLIC | STORED | SHOWN | SPARSE | CHANGEABLE | BATCH_ONLY,
+      IN_SPEC | PUBLIC | STORED | SHOWN | SPARSE | CHANGEABLE | BY_OPERATORS | BATCH_ONLY,
       NOT_FOR_REPLICAS("a requeue policy") },
     { "retried", AT(retried), JOB_RETRIES_MAX, PUBLIC | STORED | SHOWN | SPARSE },
     { "max_failures", AT(max_failures), INT32_MAX,
-      IN_SPEC | PUBLIC | STORED | SHOWN | SPARSE | CHANGEABLE | BATCH_ONLY,
+      IN_SPEC | PUBLIC | STORED | SHOWN | SPARSE | CHANGEABLE | BY_OPERATORS | BATCH_ONLY,
       NOT_FOR_REPLICAS("an array") },
     { "srun_tasks", AT(srun_tasks), REQUEST_TASKS_MAX, IN_SPEC | PUBLIC | STORED,
       NOT_FOR_REPLICAS("a batch script") },
     { "port", AT(port), UINT16_MAX, PUBLIC | STORED | SHOWN },
     { "service", AT(service), 0, PUBLIC | STORED | SHOWN | SPARSE },
     { "replica", AT(replica), UINT16_MAX, PUBLIC | STORED | SHOWN | SPARSE },
+    { "changed_by", AT(changed_by), 0, PUBLIC | STORED | SPARSE },
     { "booking", AT(booking), INT32_MAX, PUBLIC | STORED | SHOWN | SPARSE },
     { "ends_with_booking", AT(ends_with_booking), 0, PUBLIC | STORED | SPARSE },
     { "benchmark", AT(request.benchmark), 0, PUBLIC | STORED | SHOWN | SPARSE },
@@ -120,17 +128,17 @@ static const struct job_field table[] = {
     { "error_number", AT(error_number), UINT32_MAX, STORED },
     { "output_start_bytes", AT(output_start.output_bytes), INT64_MAX, OWNER | STORED | SPARSE },
     { "error_start_bytes", AT(output_start.error_bytes), INT64_MAX, OWNER | STORED | SPARSE },
-    { "limit_us", AT(limit_us), TEXT_DURATION_MAX_US, IN_SPEC | ALWAYS | PUBLIC | CHANGEABLE,
-      NOT_FOR_REPLICAS("a time limit") },
-    { "mem_bytes", AT(mem_bytes), INT64_MAX, IN_SPEC | PUBLIC | CHANGEABLE },
-    { "cpu_milli", AT(cpu_milli), JOB_CPU_MILLI_MAX, IN_SPEC | PUBLIC | CHANGEABLE },
+    { "limit_us", AT(limit_us), TEXT_DURATION_MAX_US,
+      IN_SPEC | ALWAYS | PUBLIC | CHANGEABLE | BY_OPERATORS, NOT_FOR_REPLICAS("a time limit") },
+    { "mem_bytes", AT(mem_bytes), INT64_MAX, IN_SPEC | PUBLIC | CHANGEABLE | BY_OPERATORS },
+    { "cpu_milli", AT(cpu_milli), JOB_CPU_MILLI_MAX, IN_SPEC | PUBLIC | CHANGEABLE | BY_OPERATORS },
     { "needs_mem_bytes", AT(needs_mem_bytes), INT64_MAX, PUBLIC | STORED },
     { "needs_cpu_milli", AT(needs_cpu_milli), INT64_MAX, PUBLIC | STORED },
     { "submit_wall_us", AT(submit_wall_us), FIELD_WALL_MAX_US, PUBLIC },
-    { "begin_wall_us", AT(begin_wall_us), FIELD_WALL_MAX_US, IN_SPEC | PUBLIC | CHANGEABLE,
-      NOT_FOR_REPLICAS("a start condition") },
-    { "deadline_wall_us", AT(deadline_wall_us), FIELD_WALL_MAX_US, IN_SPEC | PUBLIC | CHANGEABLE,
-      NOT_FOR_REPLICAS("a time limit") },
+    { "begin_wall_us", AT(begin_wall_us), FIELD_WALL_MAX_US,
+      IN_SPEC | PUBLIC | CHANGEABLE | BY_OPERATORS, NOT_FOR_REPLICAS("a start condition") },
+    { "deadline_wall_us", AT(deadline_wall_us), FIELD_WALL_MAX_US,
+      IN_SPEC | PUBLIC | CHANGEABLE | BY_OPERATORS, NOT_FOR_REPLICAS("a time limit") },
     { "eligible_wall_us", AT(eligible_wall_us), FIELD_WALL_MAX_US, PUBLIC | STORED | SPARSE },
     { "next_wall_us", AT(next_wall_us), FIELD_WALL_MAX_US, PUBLIC | STORED | SPARSE },
     { "next_of_all", AT(next_of_all), 0, PUBLIC | STORED | SPARSE },
@@ -159,13 +167,14 @@ static const struct job_field table[] = {
 
     { "error", AT(error), 4096, IN_SPEC, NOT_FOR_REPLICAS("an output file other than its log") },
     { "submit_dir", AT(submit_dir), 4096, IN_SPEC },
-    { "array", AT(array), JOB_ARRAY_TEXT_MAX, IN_SPEC | CHANGEABLE | BATCH_ONLY,
+    { "array", AT(array), JOB_ARRAY_TEXT_MAX, IN_SPEC | CHANGEABLE | BY_OPERATORS | BATCH_ONLY,
       NOT_FOR_REPLICAS("an array") },
     { "params", AT(params), JOB_PARAMS_TEXT_MAX, IN_SPEC | BATCH_ONLY,
       NOT_FOR_REPLICAS("an array") },
-    { "dependency", AT(dependency), DEPEND_TEXT_MAX, IN_SPEC | CHANGEABLE,
+    { "dependency", AT(dependency), DEPEND_TEXT_MAX, IN_SPEC | CHANGEABLE | BY_OPERATORS,
       NOT_FOR_REPLICAS("a start condition") },
-    { "recall_signal", AT(recall_signal), 32, IN_SPEC | CHANGEABLE, recall_signal_check },
+    { "recall_signal", AT(recall_signal), 32, IN_SPEC | CHANGEABLE | BY_OPERATORS,
+      recall_signal_check },
     { "on_start", AT(on_start), JOB_NOTIFY_COMMAND_MAX, IN_SPEC | CHANGEABLE,
       NOT_FOR_REPLICAS("a notification command") },
     { "on_end", AT(on_end), JOB_NOTIFY_COMMAND_MAX, IN_SPEC | CHANGEABLE,
@@ -179,11 +188,12 @@ static const struct job_field table[] = {
     { "warn_at_90", AT(warn_at_90), 0, IN_SPEC },
     { "tell_once", AT(notify_once), 0, IN_SPEC | CHANGEABLE },
     { "append", AT(append), 0, IN_SPEC | CHANGEABLE },
-    { "keep_invalid", AT(keep_invalid), 0, IN_SPEC | CHANGEABLE },
-    { "no_requeue", AT(no_requeue), 0, IN_SPEC | CHANGEABLE, NOT_FOR_REPLICAS("a requeue policy") },
+    { "keep_invalid", AT(keep_invalid), 0, IN_SPEC | CHANGEABLE | BY_OPERATORS },
+    { "no_requeue", AT(no_requeue), 0, IN_SPEC | CHANGEABLE | BY_OPERATORS,
+      NOT_FOR_REPLICAS("a requeue policy") },
     { "keep_going", AT(keep_going), 0, IN_SPEC | ALWAYS },
     { "keep_on_hangup", AT(keep_on_hangup), 0, IN_SPEC | ALWAYS },
-    { "requeue_on_fault", AT(requeue_on_fault), 0, IN_SPEC | ALWAYS | CHANGEABLE,
+    { "requeue_on_fault", AT(requeue_on_fault), 0, IN_SPEC | ALWAYS | CHANGEABLE | BY_OPERATORS,
       NOT_FOR_REPLICAS("a requeue policy") },
     { "pty", AT(pty), 0, IN_SPEC | ALWAYS, NOT_FOR_REPLICAS("a terminal") },
 };
@@ -341,6 +351,12 @@ bool job_field_is_changeable(const char *key)
 {
     const struct job_field *t = find(key);
     return t && t->where & CHANGEABLE;
+}
+
+bool job_field_is_open_to_operators(const char *key)
+{
+    const struct job_field *t = find(key);
+    return t && t->where & BY_OPERATORS;
 }
 
 bool job_field_is_batch_only(const char *key)

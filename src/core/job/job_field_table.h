@@ -4,7 +4,7 @@
  * One table gives each field's JSON key, struct offset, limit and visibility. It drives the
  * submission format (also used in the job directory), API responses, the JSON column in the
  * database, and the options of `divvy submit` (client/submit/job_options.c). Its flags also say
- * whether a field can be changed, and whether attached jobs and replicas may have it.
+ * who can change a field, and whether attached jobs and replicas may have it.
  *
  * To add a field, add a member in core/job/job.h and an entry in job_field_table.c. Compound values
  * (requests, signals, arrays) have their own code in job_json.c and api_views.c.
@@ -40,8 +40,9 @@ const char *job_fields_show(const struct job_view *v, size_t *i, struct text *t)
 /* Frees the strings of a spec. */
 void job_fields_free(struct job_spec *s);
 
-/* Both return false if `key` is NULL or not in the table. */
+/* These return false if `key` is NULL or not in the table. */
 bool job_field_is_changeable(const char *key);
+bool job_field_is_open_to_operators(const char *key); /* they may change it in others' jobs */
 bool job_field_is_batch_only(const char *key);
 /* Copies the attributes that can be changed. Strings are borrowed from `from`. */
 void job_fields_copy_changeable(struct job_attrs *to, const struct job_attrs *from);

@@ -14,6 +14,21 @@ bool job_change_allows(const char *key)
     return key && (job_field_is_changeable(key) || STRING_TABLE_FIND(key, compound) >= 0);
 }
 
+const char *job_change_owners_key(json_t *change)
+{
+    /* These have no row in the field table. */
+    static const char *const for_operators[] = { "request",   "signal", "signal_before_us",
+                                                 "signal_to", "next",   "task_only" };
+    const char *key;
+    json_t *value;
+    json_object_foreach(change, key, value)
+    {
+        if (!job_field_is_open_to_operators(key) && !STRING_TABLE_HAS(key, for_operators))
+            return key;
+    }
+    return NULL;
+}
+
 bool job_change_has(const json_t *change, const char *key)
 {
     return json_object_get(change, key) != NULL;

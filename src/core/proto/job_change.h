@@ -36,6 +36,11 @@ int job_change_resize(const struct request *old, json_t *change, struct request 
 
 /* True if a change may have this key of a submission; false for NULL. */
 bool job_change_allows(const char *key);
+/*
+ * Operators may change when, where and with how much another user's job runs, but not what it runs.
+ * Returns the first key of the change that is not listed for them, or NULL. It is borrowed.
+ */
+const char *job_change_owners_key(json_t *change);
 /* True if the change has this key. */
 bool job_change_has(const json_t *change, const char *key);
 /* True if this is its only key. */

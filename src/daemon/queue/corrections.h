@@ -1,7 +1,7 @@
 /*
  * corrections.h - replaces the command, environment or snapshot of a waiting job or of a copy.
  *
- * These decide what runs with the owner's rights, so only the owner may change them:
+ * A change or a resubmission has them under keys of their own:
  *
  *     {"argv": ["python3", "train.py"], "environment": {"set": ["LR=0.1"], "keep": true}}
  */

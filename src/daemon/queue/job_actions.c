@@ -7,6 +7,7 @@
 
 #include "base/location/id_prefix.h"
 #include "base/log.h"
+#include "daemon/jobs/changed_by.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/jobs/unknown_result.h"
@@ -24,6 +25,7 @@ struct action {
     const struct api_caller *who;
     enum job_action what;
     const struct job_signal *signal; /* with JOB_ACTION_SIGNAL */
+    const struct job *affected;      /* one of the jobs, unless they were cancelled */
     size_t done, failed;
     struct err first; /* first failure */
     bool mixed;       /* a later failure has another code */
@@ -126,6 +128,26 @@ static int act_on(struct action *a, struct job *j, struct err *e)
     return job_requeue(j, user_name(a->daemon, a->who->uid), e);
 }
 
+/* The record of a cancellation already names its author, and a signal changes nothing in the job. */
+static int record_author(struct action *a, struct job *j, struct err *e)
+{
+    if (a->what == JOB_ACTION_CANCEL)
+        return 0;
+    a->affected = j;
+    return a->what == JOB_ACTION_SIGNAL ? 0 : job_set_changed_by(j, a->who->uid, e);
+}
+
+static void log_author(const struct action *a)
+{
+    static const char *const verbs[] = {
+        [JOB_ACTION_HOLD] = "held",        [JOB_ACTION_RELEASE] = "released",
+        [JOB_ACTION_REQUEUE] = "requeued", [JOB_ACTION_REQUEUE_HOLD] = "requeued and held",
+        [JOB_ACTION_SIGNAL] = "signalled",
+    };
+    if (a->affected && a->done)
+        job_log_author(a->affected, a->done, a->who->uid, verbs[a->what]);
+}
+
 /* Only the first failure is reported, so the others need no query for the job's label. */
 static int refuse_ended(const struct action *a, uint64_t id, struct err *e)
 {
@@ -139,6 +161,8 @@ static void act(struct action *a, uint64_t id)
     struct err e = ERR_INIT;
     struct job *j = jobs_find(a->daemon, id);
     int r = j && !job_state_ended(j->state) ? act_on(a, j, &e) : refuse_ended(a, id, &e);
+    if (r >= 0 && j)
+        r = record_author(a, j, &e);
     if (r < 0 && !a->failed++)
         a->first = e;
     a->mixed |= r < 0 && r != a->first.code;
@@ -190,6 +214,7 @@ static int act_on_item(struct action *a, uint64_t id, const char *indices)
         act_on_array(a, w);
     else
         act(a, id);
+    log_author(a);
     return r < 0 || (a->failed && !a->done) ? a->first.code : 0;
 }
 

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "core/proto/job_change.h"
 #include "daemon/daemon.h"
+#include "daemon/jobs/changed_by.h"
 #include "daemon/users/users.h"
 
 /* Later than every earlier request, even if the clock was set back. */
@@ -45,6 +46,8 @@ int next_job_request(struct job *const *jobs, size_t count, const struct api_cal
     for (size_t i = 0; r == 0 && i < count; i++)
         if (who->is_operator || !jobs[i]->next_of_all)
             r = job_set_next(jobs[i], now_us, who->is_operator, e);
+    for (size_t i = 0; r == 0 && i < count; i++)
+        r = job_set_changed_by(jobs[i], who->uid, e);
     if (r == 0 && count == 1)
         eligibility_take_slot(jobs[0]);
     if (r == 0)

@@ -10,6 +10,7 @@
 #include "base/macros.h"
 #include "core/sched/overtime/overtime.h"
 #include "daemon/bookings/bookings.h"
+#include "daemon/jobs/changed_by.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/share_bound.h"
 #include "daemon/queue/corrections.h"
@@ -142,6 +143,8 @@ static int change_waiting(struct daemon *d, const struct api_caller *who, uint64
         r = write_all(d, &l, &changed, change, e);
     if (r == 0)
         r = next_job_after_change(l.jobs, l.count, who, change, &old, &changed, e);
+    if (r >= 0 && job_record_change(l.jobs, l.count, who->uid, change, e) < 0)
+        r = e->code;
     for (size_t i = 0; i < l.count; i++)
         job_enqueue(l.jobs[i]);
     free(l.jobs);
@@ -246,7 +249,8 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
     j->ends_with_booking = j->soft_time = false; /* it has its own time limit now */
     j->nominal_us = 0;
     share_bound_on_new_limit(j, limit_us);
-    return job_set_limit(j, limit_us, e);
+    r = job_set_limit(j, limit_us, e);
+    return r < 0 ? r : job_record_change(&j, 1, who->uid, change, e);
 }
 
 /* ---- dispatch ---- */
@@ -276,12 +280,7 @@ static int change(struct daemon *d, const struct api_caller *who, uint64_t id, j
                        job_label(&j->facts).text, id_prefix(""), j->array_id);
     if (!one_task)
         find_waiting(d, id, &l); /* works even if an array's first task has ended */
-    bool is_of_other_user = l.count && l.jobs[0]->uid != who->uid;
     free(l.jobs);
-    if (is_of_other_user && corrections_requested(change))
-        return err_set(e, -EPERM,
-                       "only the owner of job %" PRIu64 " can change its command or environment",
-                       id);
     if (l.count)
         return change_waiting(d, who, id, change, &o->note, e);
     if (!j || job_state_ended(j->state))
@@ -292,7 +291,7 @@ static int change(struct daemon *d, const struct api_caller *who, uint64_t id, j
         return err_set(e, -EBUSY, "job %s is ending", job_label(&j->facts).text);
     if (!job_change_is_resize(change) || !gpus_shared_by(d, &j->attempt->place))
         return change_running(j, who, change, &o->note, e);
-    int r = resize_request(j, o->request, change, e);
+    int r = resize_request(j, o->request, who->uid, change, e);
     return r < 0 ? r : 1;
 }
 
@@ -312,9 +311,23 @@ static bool adds_time_that_it_has(const struct job *j, const json_t *change)
     return MAX_OF(job_spent_us(j), j->nominal_us) + (limit_us - j->limit_us) <= j->limit_us;
 }
 
+static int check_rights(const struct route_call *c, struct err *e)
+{
+    struct job_view v = { .id = 0 };
+    const char *key = job_change_owners_key(c->body);
+    int r = key ? route_find_job(c, c->id, &v, e) : 0;
+    if (r < 0 || !key || v.uid == c->who->uid)
+        return r;
+    return err_set(e, -EPERM,
+                   "only the owner of job %s can change its field '%.64s', because the job runs as "
+                   "%s; operators can change its resources, limits and scheduling",
+                   job_label(&v.facts).text, key, v.user);
+}
+
 static int change_job(struct daemon *d, struct route_call *c, struct err *e)
 {
-    (void)e; /* a refusal waits for the commit */
+    if (check_rights(c, e) < 0)
+        return commit_defer_error(d, c->req, e);
     struct deferred_reply o = { .request = c->req, .kind = DEFERRED_OK, .err = ERR_INIT };
     int r = change(d, c->who, c->id, c->body, &o);
     if (r > 0)

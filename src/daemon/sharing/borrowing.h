@@ -49,7 +49,7 @@ char *recall_terms(const struct daemon *d, const struct job_spec *s);
  * decided on a new reading, and answered when the new limits are in force. If this returns a
  * negative errno, the caller responds instead.
  */
-int resize_request(struct job *j, struct api_request *req, json_t *change, struct err *e);
+int resize_request(struct job *j, struct api_request *req, uid_t by, json_t *change, struct err *e);
 /* Call before jobs_schedule. */
 void resize_tick(struct daemon *d);
 

@@ -17,6 +17,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/internal.h"
+#include "daemon/jobs/changed_by.h"
 #include "daemon/jobs/notes/notes.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -26,6 +27,7 @@
 
 struct resize {
     struct api_request *request;
+    uid_t by;
     uint64_t job_id;
     uint32_t attempt;
     json_t *change;
@@ -203,6 +205,8 @@ static int apply(struct job *j, struct resize *z, bool fresh, struct err *e)
     if (code == 0)
         code = commit_begin_write(d) ? job_resize(j, &r, &place, e) : commit_write_error(d, e);
     placement_done(&place);
+    if (code == 0)
+        code = job_record_change(&j, 1, z->by, z->change, e);
     if (code < 0)
         return code;
     z->mem_bytes = r.mem_bytes;
@@ -289,7 +293,7 @@ void resize_tick(struct daemon *d)
     s->resize_count = kept;
 }
 
-int resize_request(struct job *j, struct api_request *req, json_t *change, struct err *e)
+int resize_request(struct job *j, struct api_request *req, uid_t by, json_t *change, struct err *e)
 {
     struct sharing_monitor *s = j->daemon->sharing;
     struct request r;
@@ -300,6 +304,7 @@ int resize_request(struct job *j, struct api_request *req, json_t *change, struc
         return code;
     ARRAY_ROOM(s->resizes, s->resize_alloc, s->resize_count + 1);
     s->resizes[s->resize_count++] = (struct resize){ .request = req,
+                                                     .by = by,
                                                      .job_id = j->id,
                                                      .attempt = j->attempt->number,
                                                      .change = json_incref(change),

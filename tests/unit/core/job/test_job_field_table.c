@@ -130,6 +130,9 @@ static void a_change_copies_only_changeable_attributes(void **state)
     assert_false(job_field_is_changeable("cwd"));
     assert_false(job_field_is_changeable("colour"));
     assert_false(job_field_is_changeable(NULL));
+    assert_true(job_field_is_open_to_operators("limit_us"));
+    assert_false(job_field_is_open_to_operators("on_end"));
+    assert_false(job_field_is_open_to_operators("colour"));
 }
 
 static void attached_jobs_and_replicas_refuse_some_fields(void **state)
