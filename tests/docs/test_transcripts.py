@@ -1,7 +1,7 @@
 """Compares the ```console blocks of the manual with what their commands print on a terminal.
 
 The blocks of a page run in order, as the user anna, on a server of a fixed size with the initial configuration.
-A block that is listed in SCENES starts on a new server. The comparison ignores spacing and the values in MASKS,
+A block that is listed in SCENES starts on a new server. The comparison ignores spacing and the values that page_output.py masks,
 and "…" in a page stands for omitted text. A command that only reads is repeated until it matches.
 """
 import dataclasses
@@ -14,6 +14,7 @@ import pytest
 
 import harness
 import services
+from page_output import matches
 from recorded_use import add_hours, database, noon_us
 from user_directory import Directory
 
@@ -81,19 +82,6 @@ SCENES = {
     "$ divvy service show": Scene(
         "divvy service start chat --replicas 3 --slice 2g.20gb --listen $PORT --sleep-after 15m -- vllm serve MODEL"),
 }
-MASKS = {
-    r"\S*…": " … ",                                       # a table cuts its last column in the middle of a word
-    r"\b((Mon|Tue|Wed|Thu|Fri|Sat|Sun) (\d+ \w+ \d{4} )?)?\d\d:\d\d\b": "TIME",
-    r"\b(\d+[dhms])+\b": "DURATION",
-    r"(\bpid\s+|^port +|127\.0\.0\.1:|anna \()\d+": r"\1ID",
-    r"\b(MIG-|GPU-)?[-0-9a-f]{36}": "UUID",
-    r"^divvyd +\S+,": "divvyd VERSION,",
-    r"^isolation .*(\n +.*)*": "isolation OF-THE-HOST",
-    r"^(chat\.\d .*@)\d +\d+": r"\1 ID",                  # replicas start in any order
-    r"^(alone|MIG|time-sliced|MPS)( +[-\d]\S*){7}$": r"\1 FIGURES",
-    r"(?<=%) +\d+\.\d\d ": " GPU-HOURS ",
-    r"\S+ s per measurement": "DURATION per measurement",
-}
 READS = re.compile(r"divvy (gpus|queue|logs|why|show|status|health|doctor|shares|service show)\b")
 NEED_SLURM = ("docs/admin/cluster.md", "docs/admin/slurm.md", "docs/admin/slurm-static-slices.md")  # tests/slurm runs their blocks
 NEED_SSH = ("docs/admin/ssh.md",)  # tests/peers/test_servers_ssh.py runs its blocks
@@ -117,16 +105,6 @@ def sessions(page: str) -> "list[tuple[Scene, list[str]]]":
             found.append((scene or Scene(), []))
         found[-1][1].append(block)
     return found
-
-
-def masked(text: str) -> str:
-    for pattern, replacement in MASKS.items():
-        text = re.sub(pattern, replacement, text, flags=re.MULTILINE)
-    return " ".join(text.split())
-
-
-def matches(shown: str, printed: str) -> bool:
-    return bool(re.fullmatch(".*".join(re.escape(part.strip()) for part in masked(shown).split("…")), masked(printed)))
 
 
 def record_last_month(divvy: harness.Divvy) -> None:
