@@ -60,7 +60,7 @@ def test_a_card_that_hangs_is_named_and_the_others_are_seen(box, machine):
     ("hot", "too-hot"), ("power-brake", "power-brake"), ("ecc:2", "memory-errors"), ("leak:20000", "memory-leak"),
 ])
 def test_what_a_card_says_of_itself_is_a_finding(box, fault, expected):
-    box.machine.up("h100-80gb-sxm:2", "--driver", "570.86.15")
+    box.machine.up("h100-80gb-sxm:2", *(["--driver", "570.86.15"] if fault.startswith("recovery:") else []))
     box.machine.sim("fault", "gpu1", fault)
     if expected == "memory-leak":  # only root outside of containers sees that nobody is there
         host.require("other users", "initial PID namespace")

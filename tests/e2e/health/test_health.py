@@ -59,14 +59,24 @@ class Neighbours:
         assert place["gpu"] != self.gpu
 
 
-@pytest.fixture(scope="module")
-def server():
-    """Eight cards; two jobs on gpu0, for all stories that end well."""
+def serve(*gpus: str):
     with harness.Box() as box:
-        box.machine.up("--driver", "570.133.20", "a100-80gb:8")  # it says what it wants done
+        box.machine.up(*gpus)
         box.divvy.configure(CONFIG)
         box.divvy.start()
         yield Neighbours(box, 0)
+
+
+@pytest.fixture(scope="module")
+def server():
+    """Eight cards; two jobs on gpu0, for all stories that end well."""
+    yield from serve("a100-80gb:8")
+
+
+@pytest.fixture(scope="module")
+def newer_server():
+    """Since 570, the driver says which recovery a GPU needs."""
+    yield from serve("--driver", "570.133.20", "a100-80gb:4")
 
 
 # Reports of one error on one slice within two seconds are of the same event, so each story has its own.
@@ -102,8 +112,9 @@ STORIES: "dict[str, tuple[list[str], str, list[int], str | None]]" = {
 
 
 @pytest.mark.parametrize("story", STORIES)
-def test_a_fault_costs_what_it_breaks(server: Neighbours, story: str) -> None:
+def test_a_fault_costs_what_it_breaks(request: pytest.FixtureRequest, story: str) -> None:
     words, state, ill, cleared_by = STORIES[story]
+    server = request.getfixturevalue("newer_server" if words[0].startswith("recovery:") else "server")
     before = len(card_of(server.divvy, 0)["events"])
     server.fault(*words)
     until(lambda: len(card_of(server.divvy, 0)["events"]) >= before + len(words), "divvyd heard of it")
