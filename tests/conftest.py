@@ -16,6 +16,7 @@ public_copy.enter()
 import crashes  # noqa: E402
 import harness  # noqa: E402
 import host  # noqa: E402
+import real_nvml  # noqa: E402
 
 # Fixtures and mocks that several test modules share. A test module never imports another.
 LIB = public_copy.CLONE / "tests/lib"
@@ -47,7 +48,9 @@ def pytest_sessionfinish():
 RELEASED_ROOT_TEST = "test_divvy_yaml_and_layout_files_are_taken_with_each_key"
 
 
-def pytest_collection_modifyitems(items):
+def pytest_collection_modifyitems(config, items):
+    config.hook.pytest_deselected(items=[item for item in items if real_nvml.is_left_out(item.nodeid)])
+    items[:] = [item for item in items if not real_nvml.is_left_out(item.nodeid)]
     for item in items:
         if (item.get_closest_marker("root") or item.originalname == RELEASED_ROOT_TEST) and not host.has("other users"):
             item.add_marker(pytest.mark.skip(reason="needs root"))

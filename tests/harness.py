@@ -10,7 +10,8 @@ the test ends: not a process, not a file, not a cgroup.
         job = box.divvy.submit("--slice", "2g.20gb", "--", "divvy-probe")
         assert box.divvy.wait(job)["state"] == "completed"
 
-Programs come from the build folder that DIVVY_BUILD names, or its copy (public_copy.py).
+Programs come from the build folder that DIVVY_BUILD names, or its copy (public_copy.py). Under
+tests/nvidia/host, the machine has NVIDIA's NVML instead of the simulated one (real_nvml.py).
 """
 import contextlib
 import ctypes
@@ -36,6 +37,7 @@ import time
 
 import hermetic
 import public_copy
+import real_nvml
 
 SOURCE, BUILD = public_copy.locations()
 PROGRAMS = BUILD / "src"
@@ -245,7 +247,7 @@ class Machine:
         self.env.pop("LD_LIBRARY_PATH", None)
 
     def sim(self, *words, check=True):
-        return run(PROGRAMS / "divvy-sim", *words, env=self.env, check=check)
+        return run(PROGRAMS / "divvy-sim", *real_nvml.sim_arguments(words), env=self.env, check=check)
 
     def up(self, *cards):
         """Starts it with cards ("a100-80gb:2"); afterwards env points clients at it."""
@@ -253,6 +255,7 @@ class Machine:
         shown = run("sh", "-c", 'eval "$("$0" env)" && exec env -0', PROGRAMS / "divvy-sim",
                     env=self.env).stdout
         self.env = dict(entry.split("=", 1) for entry in shown.split("\0") if entry)
+        self.env.update(real_nvml.variables(self.folder, PROGRAMS))
         return self
 
     def program(self, name, *options, kind="compute", gpu=0, user=None):

@@ -15,6 +15,7 @@ import shlex
 import shutil
 import subprocess
 
+import real_nvml
 from harness import ENDED, PROGRAMS, SOURCE, Box, Failed, run, until
 from host import has, require
 
@@ -92,7 +93,7 @@ class Server:
         self.env = {**box.divvy.env, "PATH": f"{self.folder}/bin:{programs}:/usr/sbin:/usr/bin:/sbin:/bin",
                     "LD_LIBRARY_PATH": f"{programs}/sim/lib", "DIVVY_BOARDS": str(SOURCE / "boards"),
                     "DIVVY_PRESETS": str(shutil.copytree(SOURCE / "presets", self.folder / "presets")),
-                    "DIVVY_NVML": f"{programs}/sim/lib/libnvidia-ml.so.1"}
+                    "DIVVY_NVML": f"{programs}/sim/lib/libnvidia-ml.so.1", **real_nvml.variables(box.machine.folder, PROGRAMS)}
         namespaces = ["--pid", "--kill-child", "--mount-proc"] if container else []
         boot = BOOT + (READ_ONLY_CGROUPS if container else "") + "echo ready; cat; exit"
         self.init = subprocess.Popen(["unshare", "--mount", *namespaces, "bash", "-ec", boot, PROGRAMS], env=self.env,

@@ -50,7 +50,7 @@ def test_on_purpose(box):
 
 
 def test_a_crash_fails_a_test_whose_assertions_hold(tmp_path):
-    for name in "conftest.py", "crashes.py", "harness.py", "hermetic.py", "host.py", "public_copy.py":
+    for name in "conftest.py", "crashes.py", "harness.py", "hermetic.py", "host.py", "public_copy.py", "real_nvml.py":
         shutil.copy(harness.SOURCE / "tests" / name, tmp_path)
     (tmp_path / "test_crashing.py").write_text(TESTS)
     done = harness.run(sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", cwd=tmp_path, check=False,

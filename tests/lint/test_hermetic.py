@@ -17,7 +17,7 @@ STATE = "grep -E '^(Umask|SigBlk|SigIgn)' /proc/self/status; date +hour=%H; ls -
 
 
 def run_pytest(directory, text, *variables):
-    for name in "conftest.py", "crashes.py", "harness.py", "hermetic.py", "host.py", "public_copy.py":
+    for name in "conftest.py", "crashes.py", "harness.py", "hermetic.py", "host.py", "public_copy.py", "real_nvml.py":
         shutil.copy(harness.SOURCE / "tests" / name, directory)
     (directory / "test_inner.py").write_text(text)
     return harness.run(*SHELL, "DIVVY_TEST_KEEP=", *variables, sys.executable, "-m", "pytest", "-q", "-s",
