@@ -252,6 +252,8 @@ static void reply_arrived(struct driver_worker *slot, struct driver_reply *r)
         if (slot == &c->watch)
             finish_release(c);
         break;
+    case DRIVER_REPLY_LISTENING: /* not requested */
+        break;
     }
 }
 

@@ -77,6 +77,7 @@ int driver_open(const struct driver_options *options, struct driver **ret, struc
 
 static void forget_gpu_models(struct driver *d)
 {
+    driver_forget_instances(d);
     for (size_t i = 0; i < d->known_count; i++) {
         free(d->known[i].gpu_models[0]);
         free(d->known[i].gpu_models[1]);
@@ -116,8 +117,9 @@ void driver_release(struct driver *d)
 {
     driver_unsubscribe(d);
     driver_drop_activity(d);
+    driver_forget_instances(d);
     library_close(&d->lib);
-    d->unloaded = false;
+    d->unloaded = d->outdated = false;
 }
 
 void driver_close(struct driver *d)

@@ -16,9 +16,12 @@
  *     AUTO(snapshot) struct snapshot s = SNAPSHOT_INIT;
  *     driver_snapshot(d, NULL, 0, &s, e);
  *
+ * An NVML session keeps what it first read about an instance ID, and the driver reuses IDs. So no
+ * session outlives a change of instances, whoever made it: driver_snapshot and driver_step then
+ * reopen NVML by themselves. That ends the subscription of driver_wait_event.
+ *
  * Invariants: a lost, hidden or skipped GPU never affects the others. driver_step executes exactly
- * one step and verifies the result. Slice handles are not kept between calls. A struct driver
- * belongs to one thread, except that driver_wait_event may run in another.
+ * one step and verifies the result. A struct driver belongs to one thread.
  */
 #ifndef DIVVY_HOST_DRIVER_DRIVER_H
 #define DIVVY_HOST_DRIVER_DRIVER_H
@@ -104,7 +107,7 @@ DEFINE_AUTO_PTR(struct driver, driver_close);
 
 /*
  * Reads the state of all GPUs, sorted and numbered in PCI order. MIG geometry is cached per GPU and
- * MIG mode; everything else is queried each time. Values that a GPU does not report are marked
+ * MIG mode, and slices per session; the rest is queried each time. Values that a GPU does not report are marked
  * unknown. A skipped GPU is GPU_UNRESPONSIVE, with the identity from `skip` or an earlier snapshot.
  * Fails only if the GPUs cannot be counted. Release `ret` with snapshot_done.
  */

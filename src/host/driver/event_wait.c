@@ -8,11 +8,11 @@
 
 #define EVENT_TYPES (nvmlEventTypeXidCriticalError | nvmlEventMigConfigChange)
 
-static void watch_gpu(struct driver *d, nvmlDevice_t dev, const char *bus_id)
+static void watch_gpu(struct driver *d, nvmlDevice_t dev, const char *bus_id, bool reports_changes)
 {
     ARRAY_ROOM(d->watched, d->watched_alloc, d->watched_count + 1);
     struct watched_gpu *w = &d->watched[d->watched_count++];
-    *w = (struct watched_gpu){ .handle = dev };
+    *w = (struct watched_gpu){ .handle = dev, .reports_changes = reports_changes };
     (void)snprintf(w->bus_id, sizeof w->bus_id, "%s", bus_id);
     if (d->lib.nvmlDeviceGetUUID(dev, w->uuid, sizeof w->uuid) != NVML_SUCCESS)
         w->uuid[0] = '\0';
@@ -41,7 +41,7 @@ static bool subscribe_gpu(struct driver *d, unsigned int index, const struct dri
         return false;
     if (d->lib.nvmlDeviceRegisterEvents(dev, supported & EVENT_TYPES, d->events) != NVML_SUCCESS)
         return false;
-    watch_gpu(d, dev, pci.busId);
+    watch_gpu(d, dev, pci.busId, supported & nvmlEventMigConfigChange);
     return true;
 }
 
@@ -92,6 +92,7 @@ void driver_unsubscribe(struct driver *d)
         (void)d->lib.nvmlEventSetFree(d->events); /* any remainder is freed with the library */
     d->events = NULL;
     d->events_none = false;
+    driver_doubt_instances(d);
 }
 
 int driver_is_subscribed(const struct driver *d, const char *bus_id)
@@ -102,6 +103,14 @@ int driver_is_subscribed(const struct driver *d, const char *bus_id)
         if (strcmp(d->watched[i].bus_id, bus_id) == 0)
             return 1;
     return 0;
+}
+
+bool driver_hears_of_changes(const struct driver *d, const char *bus_id)
+{
+    for (size_t i = 0; d->events && i < d->watched_count; i++)
+        if (strcmp(d->watched[i].bus_id, bus_id) == 0)
+            return d->watched[i].reports_changes;
+    return false;
 }
 
 int driver_wait_event(struct driver *d, const struct driver_skip *skip, size_t skip_count,
@@ -123,6 +132,8 @@ int driver_wait_event(struct driver *d, const struct driver_skip *skip, size_t s
         return 0;
     if (r == NVML_SUCCESS) {
         fill_event(d, &data, v2, ret);
+        if (data.eventType == nvmlEventMigConfigChange && driver_has_listed_instances(d))
+            d->outdated = true;
         return 1;
     }
     /* A GPU may have fallen off the bus. The next call subscribes to the remaining ones. */

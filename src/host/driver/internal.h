@@ -23,7 +23,7 @@ struct counter_sample {
     uint64_t nvlink_kib; /* sent and received so far */
 };
 
-/* Static properties of a GPU. They survive driver_release. */
+/* Static properties of a GPU. All but `instances` survive driver_release. */
 struct cached_gpu {
     char uuid[GPU_UUID_SIZE];
     char bus_id[GPU_BUS_ID_SIZE];
@@ -38,6 +38,7 @@ struct cached_gpu {
     bool links_queried[2]; /* indexed by MIG mode, since MIG disables the links */
     struct counter_sample counters;
     struct gpu_model *gpu_models[2]; /* indexed by MIG mode; NULL: not queried yet */
+    struct instances *instances;     /* as this session first listed them; NULL: it has not */
     struct vgpu_cache *vgpu;         /* NULL unless it is a vGPU host */
 };
 
@@ -47,6 +48,7 @@ struct cached_gpu {
  */
 struct watched_gpu {
     nvmlDevice_t handle;
+    bool reports_changes; /* of its MIG instances */
     char uuid[GPU_UUID_SIZE];
     char bus_id[GPU_BUS_ID_SIZE];
 };
@@ -55,6 +57,12 @@ struct watched_gpu {
 struct pcie_path {
     char a[GPU_BUS_ID_SIZE], b[GPU_BUS_ID_SIZE];
     uint32_t path;
+};
+
+/* Keeps events from being lost while a subscribed session is replaced. */
+struct event_cover {
+    void (*begin)(void *arg); /* the old session is still open */
+    void (*end)(void *arg);   /* the new one is open, unless that failed */
 };
 
 struct driver {
@@ -73,7 +81,10 @@ struct driver {
     void *at_arg;
     struct cached_gpu *known;
     size_t known_count, known_alloc;
-    bool unloaded;         /* the driver was unloaded; driver_ensure_open reopens it */
+    bool unloaded; /* the driver was unloaded; driver_ensure_open reopens it */
+    bool outdated; /* instances have changed; driver_ensure_current begins a new session */
+    const struct event_cover *cover; /* may be NULL */
+    void *cover_arg;
     nvmlEventSet_t events; /* NULL: not subscribed */
     bool events_none;      /* no GPU supports events */
     struct watched_gpu *watched;
@@ -86,6 +97,10 @@ struct driver {
 
 /* Opens the library if needed. Every public function calls this first. */
 int driver_ensure_open(struct driver *d, struct err *e);
+/* session.c: the same for a snapshot or a step. Invalidates all handles if it reopens NVML. */
+int driver_ensure_current(struct driver *d, struct err *e);
+/* Whether this session has listed the instances of any GPU. */
+bool driver_has_listed_instances(const struct driver *d);
 /* Reports which GPU the next calls concern; NULL: none. */
 void driver_report_progress(struct driver *d, const char *gpu);
 /* Sets `unloaded` if the code is DRIVER_NOT_LOADED. Returns the code. */
@@ -141,6 +156,8 @@ void driver_read_settings(const struct library *lib, nvmlDevice_t dev, struct gp
 
 /* event_wait.c: fills in an event's UUID from its bus ID, if the GPU is cached. */
 void driver_event_set_uuid(struct driver *d, struct driver_event *ev);
+/* Whether the subscription includes changes of this GPU's MIG instances. */
+bool driver_hears_of_changes(const struct driver *d, const char *bus_id);
 /* Ends the subscription. The next driver_wait_event subscribes again. */
 void driver_unsubscribe(struct driver *d);
 
@@ -154,9 +171,16 @@ void driver_read_telemetry(const struct library *lib, nvmlDevice_t dev, struct c
 
 /* slice_list.c: whether the GPU has a MIG device, which proves that MIG is enabled. */
 bool driver_has_mig_devices(const struct library *lib, nvmlDevice_t dev);
-/* Fills c->slices; leaves it empty on failure, because a partial list would look like a removal. */
+/*
+ * Fills c->slices; leaves it empty on failure, because a partial list would look like a removal.
+ * Sets `outdated` if the instances are not those that the session first listed; discard `c` then.
+ */
 nvmlReturn_t driver_add_slices(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k,
                                struct gpu *c);
+/* Call it when the session ends. */
+void driver_forget_instances(struct driver *d);
+/* Call it when the subscription ends, since no event will report the next change. */
+void driver_doubt_instances(struct driver *d);
 /* Calls `each` for every GPU instance until it returns true. */
 typedef bool (*gi_fn)(nvmlGpuInstance_t gi, const nvmlGpuInstanceInfo_t *info, void *arg);
 nvmlReturn_t driver_each_gi(struct driver *d, nvmlDevice_t dev, const struct gpu_model *b,

@@ -523,6 +523,7 @@ static int need_mig(struct step_context *w, struct err *e)
     if (now != NVML_DEVICE_MIG_ENABLE)
         return refuse_with_text(w, destroys ? -ENOENT : -ENXIO, e, "MIG is off on this GPU");
     w->gpu_model = driver_gpu_model(w->d, w->dev, w->known, true);
+    w->d->outdated = true; /* by the change that follows */
     return 0;
 }
 
@@ -557,7 +558,9 @@ static int execute_step(struct step_context *w, struct err *e)
 int driver_step(struct driver *d, const struct mig_step *s, struct mig_step *ret_done,
                 struct err *e)
 {
-    int code = driver_ensure_open(d, e);
+    /* Another process may have changed the instances since this session listed them. */
+    d->outdated = d->outdated || driver_has_listed_instances(d);
+    int code = driver_ensure_current(d, e);
     if (code < 0)
         return code;
     struct step_context w = { .d = d, .lib = &d->lib, .s = *s };

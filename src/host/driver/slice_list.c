@@ -1,4 +1,8 @@
-/* Lists a GPU's MIG instances as slices. */
+/*
+ * Lists a GPU's MIG instances as slices, once in each session. Later snapshots only check that the
+ * list still holds, with the answers that a session does not keep (session.c).
+ */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,8 +32,10 @@ nvmlReturn_t driver_each_gi(struct driver *d, nvmlDevice_t dev, const struct gpu
         }
         for (unsigned int k = 0; k < n && k < INSTANCES_MAX; k++) {
             nvmlGpuInstanceInfo_t info = { .id = NVML_NO_INSTANCE };
-            if (lib->nvmlGpuInstanceGetInfo(list[k], &info) == NVML_SUCCESS &&
-                each(list[k], &info, arg))
+            if (lib->nvmlGpuInstanceGetInfo(list[k], &info) != NVML_SUCCESS)
+                continue;
+            info.profileId = b->profiles[i].id; /* its own may be that of an earlier instance */
+            if (each(list[k], &info, arg))
                 return NVML_SUCCESS;
         }
     }
@@ -126,12 +132,40 @@ static void read_ci(const struct library *lib, nvmlGpuInstance_t gi, const struc
     s->ci_slices = cp ? cp->slices : info.placement.size;
 }
 
+/* The cheap answers about a GPU's instances. It has no padding, so that memcmp compares it. */
+struct outline {
+    uint32_t gi_result, gi_count;
+    struct {
+        uint32_t id, profile_id, start, units;
+    } gis[INSTANCES_MAX];
+    struct {
+        uint32_t result, gi_slices, ci_slices, sms;
+        char uuid[GPU_UUID_SIZE];
+    } devices[INSTANCES_MAX];
+};
+
+struct instances {
+    nvmlReturn_t result;
+    struct mig_devices devices;
+    struct outline outline;
+    struct gpu gpu; /* its slices without measurements, its model, and slices_fixed */
+    bool heard;     /* an event has reported every change since they were last listed */
+};
+
 struct listing {
     struct driver *d;
     struct cached_gpu *known;
     struct gpu *gpu;
-    struct mig_devices devices;
+    const struct mig_devices *devices;
 };
+
+static void instances_free(struct instances *all)
+{
+    if (all)
+        gpu_done(&all->gpu);
+    free(all);
+}
+DEFINE_AUTO_PTR(struct instances, instances_free);
 
 static struct slice *add_slice(struct gpu *c, const nvmlGpuInstanceInfo_t *info)
 {
@@ -144,13 +178,11 @@ static struct slice *add_slice(struct gpu *c, const nvmlGpuInstanceInfo_t *info)
     return s;
 }
 
-static void read_device(const struct library *lib, const struct mig_device *m, struct slice *s)
+static void identify(const struct mig_device *m, struct slice *s)
 {
     s->gi = m->gi;
     s->ci = m->ci;
     memcpy(s->uuid, m->uuid, sizeof s->uuid);
-    read_memory(lib, m->handle, s);
-    driver_read_sram_errors(lib, m->handle, s);
 }
 
 static bool add_gi(nvmlGpuInstance_t gi, const nvmlGpuInstanceInfo_t *info, void *arg)
@@ -161,11 +193,11 @@ static bool add_gi(nvmlGpuInstance_t gi, const nvmlGpuInstanceInfo_t *info, void
     const struct profile *p =
         l->known->gpu_models[1] ? gpu_model_profile_by_id(l->known->gpu_models[1], info->profileId)
                                 : NULL;
-    for (size_t i = 0; i < l->devices.count; i++) {
-        if (l->devices.list[i].gi != info->id)
+    for (size_t i = 0; i < l->devices->count; i++) {
+        if (l->devices->list[i].gi != info->id)
             continue;
         struct slice *s = add_slice(l->gpu, info);
-        read_device(&l->d->lib, &l->devices.list[i], s);
+        identify(&l->devices->list[i], s);
         read_ci(&l->d->lib, gi, p, s);
         s->full = p && s->ci_slices == p->slices;
         any = true;
@@ -177,8 +209,8 @@ static bool add_gi(nvmlGpuInstance_t gi, const nvmlGpuInstanceInfo_t *info, void
 
 static bool has_all_devices(const struct listing *l)
 {
-    for (size_t i = 0; i < l->devices.count; i++)
-        if (!gpu_slice(l->gpu, l->devices.list[i].gi, l->devices.list[i].ci))
+    for (size_t i = 0; i < l->devices->count; i++)
+        if (!gpu_slice(l->gpu, l->devices->list[i].gi, l->devices->list[i].ci))
             return false;
     return true;
 }
@@ -189,12 +221,12 @@ static bool add_fixed_slices(const struct listing *l)
     const struct library *lib = &l->d->lib;
     struct gpu *c = l->gpu;
     c->slice_count = 0;
-    for (size_t i = 0; i < l->devices.count; i++) {
-        const struct mig_device *m = &l->devices.list[i];
+    for (size_t i = 0; i < l->devices->count; i++) {
+        const struct mig_device *m = &l->devices->list[i];
         char name[NVML_DEVICE_NAME_V2_BUFFER_SIZE] = "";
         nvmlDeviceAttributes_t attributes = { .gpuInstanceSliceCount = 0 };
         struct slice *s = gpu_add_slice(c);
-        read_device(lib, m, s);
+        identify(m, s);
         (void)lib->nvmlDeviceGetName(m->handle, name, sizeof name); /* either response will do */
         if (lib->nvmlDeviceGetAttributes_v2)
             (void)lib->nvmlDeviceGetAttributes_v2(m->handle, &attributes);
@@ -204,18 +236,49 @@ static bool add_fixed_slices(const struct listing *l)
     return c->slice_count && infer_placements(c);
 }
 
-nvmlReturn_t driver_add_slices(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k,
-                               struct gpu *c)
+static bool outline_gi(nvmlGpuInstance_t gi, const nvmlGpuInstanceInfo_t *info, void *arg)
 {
-    auto_free struct listing *l = mem_new(sizeof *l);
-    l->d = d;
-    l->known = k;
-    l->gpu = c;
-    nvmlReturn_t r = list_mig_devices(&d->lib, dev, &l->devices);
-    if (r != NVML_SUCCESS)
-        return r;
-    r = k->gpu_models[1] ? driver_each_gi(d, dev, k->gpu_models[1], add_gi, l)
-                         : NVML_ERROR_NOT_SUPPORTED;
+    struct outline *o = arg;
+    (void)gi; /* unused */
+    o->gis[o->gi_count].id = info->id;
+    o->gis[o->gi_count].profile_id = info->profileId;
+    o->gis[o->gi_count].start = info->placement.start;
+    o->gis[o->gi_count].units = info->placement.size;
+    return ++o->gi_count == INSTANCES_MAX;
+}
+
+static void outline_devices(const struct library *lib, const struct mig_devices *all,
+                            struct outline *o)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        nvmlDeviceAttributes_t a = { .multiprocessorCount = 0 };
+        char uuid[GPU_UUID_SIZE];
+        o->devices[i].result = lib->nvmlDeviceGetAttributes_v2
+                                   ? lib->nvmlDeviceGetAttributes_v2(all->list[i].handle, &a)
+                                   : NVML_ERROR_FUNCTION_NOT_FOUND;
+        o->devices[i].gi_slices = a.gpuInstanceSliceCount;
+        o->devices[i].ci_slices = a.computeInstanceSliceCount;
+        o->devices[i].sms = a.multiprocessorCount;
+        if (lib->nvmlDeviceGetUUID(all->list[i].handle, uuid, sizeof uuid) == NVML_SUCCESS)
+            text_fit(o->devices[i].uuid, sizeof o->devices[i].uuid, uuid);
+    }
+}
+
+/* -ESTALE: the outline differs now. -ENODEV: the GPU is lost. */
+static int check_outline(struct driver *d, nvmlDevice_t dev, const struct instances *all)
+{
+    auto_free struct outline *now = mem_new(sizeof *now);
+    now->gi_result = driver_each_gi(d, dev, &all->gpu.gpu_model, outline_gi, now);
+    if (library_errno(now->gi_result) == -ENODEV)
+        return -ENODEV;
+    outline_devices(&d->lib, &all->devices, now);
+    return memcmp(now, &all->outline, sizeof *now) == 0 ? 0 : -ESTALE;
+}
+
+static nvmlReturn_t list_slices(struct listing *l, nvmlDevice_t dev)
+{
+    struct gpu *c = l->gpu;
+    nvmlReturn_t r = driver_each_gi(l->d, dev, l->known->gpu_models[1], add_gi, l);
     if (r == NVML_SUCCESS && !has_all_devices(l))
         r = NVML_ERROR_NOT_SUPPORTED;
     c->slices_fixed = driver_call_was_refused(r) && add_fixed_slices(l);
@@ -225,4 +288,108 @@ nvmlReturn_t driver_add_slices(struct driver *d, nvmlDevice_t dev, struct cached
         c->slice_count = 0;
     gpu_sort_slices(c);
     return r;
+}
+
+static struct instances *list_instances(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k)
+{
+    struct instances *all = mem_new(sizeof *all);
+    struct listing l = { .d = d, .known = k, .gpu = &all->gpu, .devices = &all->devices };
+    all->gpu.gpu_model = *k->gpu_models[1];
+    all->heard = driver_hears_of_changes(d, k->bus_id);
+    all->outline.gi_result = driver_each_gi(d, dev, k->gpu_models[1], outline_gi, &all->outline);
+    all->result = list_mig_devices(&d->lib, dev, &all->devices);
+    outline_devices(&d->lib, &all->devices, &all->outline);
+    if (all->result == NVML_SUCCESS)
+        all->result = list_slices(&l, dev);
+    return all;
+}
+
+/*
+ * Listing the MIG devices takes a hundred requests for each, and holds every instance meanwhile. It
+ * is needless if no compute instance can be added or moved, and an event reports a replacement by
+ * an instance of the same kind, whose UUID may differ.
+ */
+static bool outline_suffices(const struct instances *all)
+{
+    if (!all->heard || all->result != NVML_SUCCESS || all->gpu.slices_fixed)
+        return false;
+    for (size_t i = 0; i < all->devices.count; i++)
+        if (all->outline.devices[i].result != NVML_SUCCESS)
+            return false;
+    for (size_t i = 0; i < all->gpu.slice_count; i++)
+        if (!all->gpu.slices[i].full)
+            return false;
+    return true;
+}
+
+static bool same_slice(const struct slice *a, const struct slice *b)
+{
+    bool same_ids = a->gi == b->gi && a->ci == b->ci && strcmp(a->uuid, b->uuid) == 0;
+    bool same_profiles = a->profile_id == b->profile_id && a->ci_profile_id == b->ci_profile_id;
+    bool same_place = a->start == b->start && a->ci_start == b->ci_start;
+    return same_ids && same_profiles && same_place;
+}
+
+static bool same_slices(const struct instances *a, const struct instances *b)
+{
+    if (a->result != b->result || a->gpu.slice_count != b->gpu.slice_count)
+        return false;
+    for (size_t i = 0; i < a->gpu.slice_count; i++)
+        if (!same_slice(&a->gpu.slices[i], &b->gpu.slices[i]))
+            return false;
+    return true;
+}
+
+/* Lists the instances or checks the list. Returns the codes of check_outline. */
+static int check_instances(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k)
+{
+    if (!k->instances) {
+        k->instances = list_instances(d, dev, k);
+        return check_outline(d, dev, k->instances); /* they may have changed meanwhile */
+    }
+    int code = check_outline(d, dev, k->instances);
+    if (code < 0 || outline_suffices(k->instances))
+        return code;
+    AUTO_PTR(instances_free) struct instances *now = list_instances(d, dev, k);
+    k->instances->heard = now->heard;
+    return same_slices(now, k->instances) ? 0 : -ESTALE;
+}
+
+static void measure(const struct library *lib, const struct mig_devices *all, struct gpu *c)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        struct slice *s = gpu_slice(c, all->list[i].gi, all->list[i].ci);
+        if (!s)
+            continue;
+        read_memory(lib, all->list[i].handle, s);
+        driver_read_sram_errors(lib, all->list[i].handle, s);
+    }
+}
+
+nvmlReturn_t driver_add_slices(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k,
+                               struct gpu *c)
+{
+    int code = check_instances(d, dev, k);
+    if (code == -ENODEV)
+        return NVML_ERROR_GPU_IS_LOST;
+    d->outdated = d->outdated || code == -ESTALE;
+    const struct instances *all = k->instances;
+    for (size_t i = 0; i < all->gpu.slice_count; i++)
+        *gpu_add_slice(c) = all->gpu.slices[i];
+    c->slices_fixed = all->gpu.slices_fixed;
+    measure(&d->lib, &all->devices, c);
+    return all->result;
+}
+
+void driver_forget_instances(struct driver *d)
+{
+    for (size_t i = 0; i < d->known_count; i++)
+        instances_free(take_ptr(d->known[i].instances));
+}
+
+void driver_doubt_instances(struct driver *d)
+{
+    for (size_t i = 0; i < d->known_count; i++)
+        if (d->known[i].instances)
+            d->known[i].instances->heard = false;
 }

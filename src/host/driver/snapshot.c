@@ -14,6 +14,8 @@
 #include "host/driver/internal.h"
 #include "core/messages/phrase.h"
 
+#define SNAPSHOT_TRIES 3 /* instances may change again while a new session lists them */
+
 /* Updates the GPU's health from the result of any call. Returns true if the GPU is lost. */
 static bool update_health(struct gpu *c, nvmlReturn_t code)
 {
@@ -280,7 +282,8 @@ static void read_gpu(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, s
         (void)update_health(c, r);
     }
     c->mig_obstacle = driver_mig_obstacle(d, dev, c);
-    driver_add_activity(d, dev, k, c, clock_now().boot_us);
+    if (!d->outdated) /* samples are costly, and end with the session */
+        driver_add_activity(d, dev, k, c, clock_now().boot_us);
     if (c->health != GPU_LOST && driver_add_processes(d, dev, c))
         c->known |= KNOWN_PROCESSES;
     unified_read_memory(d->driver_root, c);
@@ -366,7 +369,7 @@ static int take_snapshot(struct driver *d, const struct driver_skip *skip, size_
                          struct snapshot *ret, struct err *e)
 {
     unsigned int count = 0;
-    int code = driver_ensure_open(d, e);
+    int code = driver_ensure_current(d, e);
     if (code < 0)
         return code;
     nvmlReturn_t r = driver_count_gpus(d, &count);
@@ -397,9 +400,11 @@ int driver_snapshot(struct driver *d, const struct driver_skip *skip, size_t ski
                     struct snapshot *ret, struct err *e)
 {
     int code = take_snapshot(d, skip, skip_count, ret, e);
-    if (code < 0 || !d->unloaded)
-        return code;
-    snapshot_done(ret);
-    *ret = (struct snapshot)SNAPSHOT_INIT;
-    return take_snapshot(d, skip, skip_count, ret, e); /* retry with a reloaded driver */
+    for (int tries = 1; code == 0 && (d->unloaded || d->outdated) && tries < SNAPSHOT_TRIES;
+         tries++) {
+        snapshot_done(ret);
+        *ret = (struct snapshot)SNAPSHOT_INIT;
+        code = take_snapshot(d, skip, skip_count, ret, e); /* in a new session */
+    }
+    return code;
 }

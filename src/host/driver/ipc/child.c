@@ -17,11 +17,13 @@
 #include "base/parse/string_table.h"
 #include "host/driver/event_dedup.h"
 #include "host/driver/internal.h"
+#include "host/driver/ipc/listener.h"
 #include "host/driver/ipc/message_json.h"
 #include "core/proto/gpu_json.h"
 
 #define PAUSE_US (30 * CLOCK_SECOND) /* watching resumes even if the parent sends nothing */
 #define EVENT_TICK_MS 200            /* event polling interval */
+#define EVENTS_AT_ONCE 1024          /* so that a storm cannot keep snapshots from being taken */
 
 /* The model last sent for a GPU, so that it is not sent again. */
 struct sent_gpu_model {
@@ -47,7 +49,8 @@ struct server {
     struct kernel_log log;
     char log_trouble[ERR_TEXT_MAX]; /* why the log cannot be read, or "" */
     struct event_dedup reports;
-    bool gone; /* the parent has closed the socket */
+    struct driver_child *listener; /* only while NVML is reopened */
+    bool gone;                     /* the parent has closed the socket */
 };
 
 static const char *const kind_names[] = { "watch", "act" };
@@ -97,9 +100,92 @@ static void send_progress(const char *gpu, void *arg)
     send_message(arg, j);
 }
 
+static void send_queued_events(struct server *s)
+{
+    struct driver_event ev;
+    while (event_dedup_next(&s->reports, clock_now().boot_us, &ev)) {
+        json_t *j = message("event", s->watch_seq);
+        message_event_put(j, &ev);
+        send_message(s, j);
+    }
+}
+
+static void queue_event(const struct driver_event *ev, void *arg)
+{
+    struct server *s = arg;
+    if (!event_dedup_has_room(&s->reports))
+        send_queued_events(s);
+    event_dedup_add(&s->reports, ev);
+}
+
+/* Queues NVML's pending events. It subscribes first, if necessary. */
+static void take_driver_events(struct server *s)
+{
+    struct driver_event ev;
+    int n = 1;
+    if (s->d && s->d->must_release)
+        s->events_none = true; /* a subscription would keep the GPUs open */
+    for (int i = 0; n > 0 && !s->events_none && s->d && i < EVENTS_AT_ONCE; i++) {
+        n = driver_wait_event(s->d, s->watch_skip, s->watch_skip_count, 0, &ev, NULL);
+        if (n > 0)
+            queue_event(&ev, s);
+        s->events_none = n < 0;
+    }
+}
+
+/* Call it after take_driver_events, because the log's line for a fault precedes NVML's event. */
+static void send_events(struct server *s)
+{
+    struct driver_event ev;
+    uint64_t before = s->log.read;
+    while (event_dedup_has_room(&s->reports) && kernel_log_next(&s->log, &ev)) {
+        if (s->d)
+            driver_event_set_uuid(s->d, &ev);
+        if (!pci_address_in(s->options.ignored, ev.bus_id))
+            event_dedup_add(&s->reports, &ev);
+    }
+    if (s->log.read != before) { /* so that a replacement child can resume here */
+        json_t *j = message("logged", 0);
+        json_put_u64(j, "logged", s->log.read);
+        send_message(s, j);
+    }
+    send_queued_events(s);
+}
+
+/* Sends what a subscription has received, before it ends or the process may hang. */
+static void flush_events(struct server *s)
+{
+    if (s->d && s->d->events)
+        take_driver_events(s);
+    send_events(s);
+}
+
+static void begin_cover(void *arg)
+{
+    struct server *s = arg;
+    s->listener = listener_start(s->watch_skip, s->watch_skip_count, send_progress, s);
+    take_driver_events(s);
+}
+
+static void end_cover(void *arg)
+{
+    struct server *s = arg;
+    s->events_none = false;
+    if (s->d->lib.so)
+        take_driver_events(s);
+    listener_finish(take_ptr(s->listener), queue_event, s);
+    send_events(s);
+}
+
 static int need_driver(struct server *s, struct err *e)
 {
-    return s->d ? 0 : driver_open(&s->options, &s->d, e);
+    static const struct event_cover cover = { begin_cover, end_cover };
+    int code = s->d ? 0 : driver_open(&s->options, &s->d, e);
+    if (code < 0)
+        return code;
+    s->d->cover = &cover;
+    s->d->cover_arg = s;
+    return 0;
 }
 
 /* Called before each reply, so that the GPUs are closed by the time the parent acts on it. */
@@ -167,6 +253,7 @@ static void send_snapshot(struct server *s, uint64_t seq, const struct driver_sk
     struct err e = ERR_INIT;
     AUTO(snapshot) struct snapshot snap = SNAPSHOT_INIT;
     KILLPOINT(WATCH_LOOK);
+    flush_events(s); /* one may show that the session is outdated */
     /* Jobs get the new library. Only opening it shows whether it fits the kernel module. */
     if (s->d && library_replaced(&s->d->lib))
         s->d->unloaded = true;
@@ -226,6 +313,7 @@ static void do_restore(struct server *s, uint64_t seq, json_t *what_json)
 
 static void do_release(struct server *s, uint64_t seq)
 {
+    flush_events(s);
     if (s->d)
         driver_release(s->d);
     s->events_none = false;
@@ -246,6 +334,16 @@ static void start_watching(struct server *s, uint64_t seq, int every_ms,
     s->next_boot_us = clock_now().boot_us;
     s->events_none = false;
     s->subscribe_again = true;
+}
+
+/* Takes `take_skip`. */
+static void start_listening(struct server *s, uint64_t seq, struct driver_skip *take_skip, size_t n)
+{
+    (void)prctl(PR_SET_NAME, "divvyd-listen");
+    start_watching(s, seq, 0, take_skip, n);
+    if (need_driver(s, NULL) == 0)
+        take_driver_events(s);
+    send_message(s, message("listening", seq));
 }
 
 static int serve_request(struct server *s, json_t *request, struct err *e)
@@ -281,6 +379,8 @@ static int serve_request(struct server *s, json_t *request, struct err *e)
         do_release(s, seq);
     else if (strcmp(word, "watch") == 0)
         start_watching(s, seq, every_ms, take_ptr(skip), skip_count);
+    else if (strcmp(word, "listen") == 0)
+        start_listening(s, seq, take_ptr(skip), skip_count);
     else
         return err_set(e, -EPROTO, "'%s' is not a request", word);
     return 0;
@@ -298,48 +398,15 @@ static void open_log(struct server *s)
     memcpy(s->log_trouble, e.text, sizeof s->log_trouble);
 }
 
-/* Reads the kernel log last, because its line for a fault precedes NVML's event. */
-static void collect_events(struct server *s)
+static void poll_events(struct server *s)
 {
-    struct driver_event ev;
-    int n = 1;
-    if (s->d && s->d->must_release)
-        s->events_none = true; /* a subscription would keep the GPUs open */
-    while (n > 0 && !s->events_none && s->d && event_dedup_has_room(&s->reports)) {
-        n = driver_wait_event(s->d, s->watch_skip, s->watch_skip_count, 0, &ev, NULL);
-        if (n > 0)
-            event_dedup_add(&s->reports, &ev);
-        s->events_none = n < 0;
-    }
-    uint64_t before = s->log.read;
-    while (event_dedup_has_room(&s->reports) && kernel_log_next(&s->log, &ev)) {
-        if (s->d)
-            driver_event_set_uuid(s->d, &ev);
-        if (!pci_address_in(s->options.ignored, ev.bus_id))
-            event_dedup_add(&s->reports, &ev);
-    }
-    if (s->log.read != before) { /* so that a replacement child can resume here */
-        json_t *j = message("logged", 0);
-        json_put_u64(j, "logged", s->log.read);
-        send_message(s, j);
-    }
-}
-
-static void send_events(struct server *s)
-{
-    struct driver_event ev;
     if (s->d && s->subscribe_again) {
-        if (s->d->events)
-            collect_events(s); /* drain pending events first */
+        flush_events(s);
         driver_unsubscribe(s->d);
         s->subscribe_again = false;
     }
-    collect_events(s);
-    while (!s->gone && event_dedup_next(&s->reports, clock_now().boot_us, &ev)) {
-        json_t *j = message("event", s->watch_seq);
-        message_event_put(j, &ev);
-        send_message(s, j);
-    }
+    take_driver_events(s);
+    send_events(s);
 }
 
 static int wait_ms(const struct server *s)
@@ -366,7 +433,7 @@ static void watch(struct server *s)
         send_snapshot(s, s->watch_seq, s->watch_skip, s->watch_skip_count);
         open_log(s);
     }
-    send_events(s);
+    poll_events(s);
 }
 
 /* Runs one loop iteration. Returns 0 while the parent is connected. */

@@ -113,11 +113,16 @@ int driver_child_request_release(struct driver_child *c, uint64_t *ret_seq, stru
 int driver_child_request_watch(struct driver_child *c, int every_ms, const struct driver_skip *skip,
                                size_t skip_count, uint64_t *ret_seq, struct err *e);
 
+/* Subscribes to events, and keeps them until a release sends them (host/driver/ipc/listener.h). */
+int driver_child_request_listen(struct driver_child *c, const struct driver_skip *skip,
+                                size_t skip_count, struct err *e);
+
 enum driver_reply_kind {
     DRIVER_REPLY_SNAPSHOT = 0, /* code 0: `snapshot` is set */
     DRIVER_REPLY_STEP,         /* code from driver_step; `step` is completed if it is 0 */
     DRIVER_REPLY_RESTORED,     /* code from driver_restore; `restore` echoes the request */
     DRIVER_REPLY_RELEASED,
+    DRIVER_REPLY_LISTENING,
     DRIVER_REPLY_EVENT, /* `event` */
 };
 

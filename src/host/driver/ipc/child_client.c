@@ -146,6 +146,14 @@ int driver_child_request_watch(struct driver_child *c, int every_ms, const struc
     return send_request(c, j, false, ret_seq, e);
 }
 
+int driver_child_request_listen(struct driver_child *c, const struct driver_skip *skip,
+                                size_t skip_count, struct err *e)
+{
+    json_t *j = request("listen");
+    json_put(j, "skip", message_skips_to_json(skip, skip_count));
+    return send_request(c, j, true, NULL, e);
+}
+
 void driver_reply_done(struct driver_reply *r)
 {
     snapshot_done(&r->snapshot);
@@ -332,6 +340,10 @@ static int on_message(struct driver_child *c, json_t *j, struct driver_reply *re
         return on_restored(j, ret, e);
     if (text_same(word, "released")) {
         ret->kind = DRIVER_REPLY_RELEASED;
+        return 1;
+    }
+    if (text_same(word, "listening")) {
+        ret->kind = DRIVER_REPLY_LISTENING;
         return 1;
     }
     if (text_same(word, "event")) {
