@@ -11,7 +11,7 @@ uint32_t mig_gi_id(const struct sim_gpu_model *b, struct sim_span span)
     return parts - 1 + span.start / span.size;
 }
 
-static bool overlap(struct sim_span a, struct sim_span b)
+bool mig_spans_overlap(struct sim_span a, struct sim_span b)
 {
     return a.start < b.start + b.size && b.start < a.start + a.size;
 }
@@ -84,7 +84,7 @@ static bool mig_gi_fits(const struct sim_gpu_model *b, const struct sim_gpu *c,
     if (!span || !sums_allow(b, &t, p) || old_driver_forbids(b, c, p, branch))
         return false;
     for (uint32_t i = 0; i < SIM_GI_MAX; i++)
-        if (c->gi[i].used && overlap(c->gi[i].span, *span))
+        if (c->gi[i].used && mig_spans_overlap(c->gi[i].span, *span))
             return false;
     return true;
 }
@@ -175,7 +175,7 @@ uint32_t mig_ci_placements(const struct sim_profile *p, const struct sim_ci_prof
 static bool ci_span_is_free(const struct sim_gi *g, struct sim_span span)
 {
     for (uint32_t i = 0; i < SIM_CI_MAX; i++)
-        if (g->ci[i].used && overlap(g->ci[i].span, span))
+        if (g->ci[i].used && mig_spans_overlap(g->ci[i].span, span))
             return false;
     return true;
 }

@@ -20,6 +20,8 @@
 
 #define MIG_ANYWHERE 0xFFFFFFFFU
 
+bool mig_spans_overlap(struct sim_span a, struct sim_span b);
+
 /* The GPU instance ID of a span: whole 0; halves 1, 2; quarters 3..6; eighths 7..14. */
 uint32_t mig_gi_id(const struct sim_gpu_model *b, struct sim_span span);
 

@@ -78,6 +78,8 @@ int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
             host->no_sriov = true;
         else if (text_same(word, "idle-load"))
             host->idle_load = true;
+        else if (text_same(word, "faithful"))
+            host->mig_traits |= SIM_FAITHFUL;
         else if (text_same(word, "holders"))
             host->mig_traits |= SIM_HOLDERS;
         else if (text_same(word, "holders-block-all"))
@@ -98,12 +100,12 @@ int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
         else if (text_starts(word, "context:"))
             rc = text_parse_u64(word + strlen("context:"), 1, 4096, "context", &context_mib, e);
         else
-            rc = err_set(
-                e, -EINVAL,
-                "--with: unknown feature '%.64s'; use drm, wsl2, no-iommu, no-sriov, "
-                "idle-load, holders, holders-block-all, empty-mig-fails, mig-switch:SECONDS, "
-                "empty-slice:MIB, reserved:MIB, minor:N or context:MIB",
-                word);
+            rc =
+                err_set(e, -EINVAL,
+                        "--with: unknown feature '%.64s'; use drm, wsl2, no-iommu, no-sriov, "
+                        "idle-load, faithful, holders, holders-block-all, empty-mig-fails, "
+                        "mig-switch:SECONDS, empty-slice:MIB, reserved:MIB, minor:N or context:MIB",
+                        word);
     }
     host->mig_switch_s = (uint8_t)switch_s;
     host->empty_slice_mib = (uint8_t)slice_mib;

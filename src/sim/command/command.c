@@ -74,7 +74,7 @@ static const struct argp_option up_options[] = {
     { "bundle", OPT_BUNDLE, "FILE", 0, "the machine of a support bundle instead of GPU models", 0 },
     { "with", OPT_WITH, "LIST", 0,
       "host features, separated by commas: drm, wsl2, no-iommu, no-sriov, idle-load, "
-      "holders, holders-block-all, empty-mig-fails, mig-switch:SECONDS, "
+      "faithful, holders, holders-block-all, empty-mig-fails, mig-switch:SECONDS, "
       "empty-slice:MIB, reserved:MIB, minor:N, context:MIB",
       0 },
     { "vgpu", OPT_VGPU, "ROLE", 0,

@@ -53,7 +53,7 @@ struct machine *entry_machine(void);
 bool entry_is_newer_than(const char *function, const struct sim_state *st);
 /* Defined by each library: the GPUs that a call concerns, one bit per ordinal. */
 uint32_t entry_gpus(const struct entry_call *call);
-/* Defined by each library: the error of a call that the caller lacks the privilege for, or 0. */
+/* Defined by each library: the error for a missing privilege or an unfit kind of handle, or 0. */
 int entry_permission_error(const struct entry_call *call);
 
 #endif

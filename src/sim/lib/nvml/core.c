@@ -10,6 +10,7 @@
 #include "sim/driver_root.h"
 #include "sim/gpu_holders.h"
 #include "sim/lib/nvml/device_permissions.h"
+#include "sim/lib/nvml/session_cache.h"
 
 static pthread_mutex_t init_lock = PTHREAD_MUTEX_INITIALIZER;
 static unsigned int init_count;
@@ -114,8 +115,10 @@ nvmlReturn_t core_shutdown(void)
         rc = NVML_ERROR_UNINITIALIZED;
     else
         init_count--;
-    if (init_count == 0)
+    if (init_count == 0) {
         sim_holder_done(&holder);
+        cache_clear();
+    }
     (void)pthread_mutex_unlock(&init_lock);
     return rc;
 }
@@ -146,6 +149,14 @@ void core_profile_name(const char *name, char *ret, size_t size)
     (void)snprintf(ret, size, "MIG %s", m ? renamed : name); /* fits */
 }
 
+void core_ci_profile_name(const struct view *v, const char *name, char *ret, size_t size)
+{
+    core_profile_name(name, ret, size);
+    char *suffix = strchr(ret, '+');
+    if (v->faithful && suffix && text_same(suffix, "+me"))
+        memset(suffix, 0, strlen(suffix));
+}
+
 /* ---- handles ---- */
 
 #define HANDLE_MARK 0x5DULL
@@ -157,7 +168,7 @@ struct handle_fields {
     uint32_t gpu;
     uint32_t gi;
     uint32_t ci;
-    uint32_t incarnation;
+    uint32_t incarnation; /* with SIM_FAITHFUL: a MIG device's index, and else 0 */
 };
 
 static void *pack(enum handle_kind kind, uint32_t gpu, uint32_t gi, uint32_t ci,
@@ -186,23 +197,34 @@ nvmlDevice_t handle_gpu(uint32_t ordinal)
 
 nvmlDevice_t handle_mig(const struct view *v, uint32_t gi, uint32_t ci)
 {
+    uint32_t index;
+    if (v->faithful && cache_mig_device_index(v, gi, ci, &index))
+        return pack(KIND_MIG, v->ordinal, 0, 0, index);
     return pack(KIND_MIG, v->ordinal, gi, ci, v->gpu.gi[gi].ci[ci].incarnation);
 }
 
 nvmlGpuInstance_t handle_gi(const struct view *v, uint32_t gi)
 {
-    return pack(KIND_GI, v->ordinal, gi, 0, v->gpu.gi[gi].incarnation);
+    cache_add_gi(v, gi);
+    return pack(KIND_GI, v->ordinal, gi, 0, v->faithful ? 0 : v->gpu.gi[gi].incarnation);
 }
 
 nvmlComputeInstance_t handle_ci(const struct view *v, uint32_t gi, uint32_t ci)
 {
-    return pack(KIND_CI, v->ordinal, gi, ci, v->gpu.gi[gi].ci[ci].incarnation);
+    cache_add_ci(v, ci);
+    return pack(KIND_CI, v->ordinal, gi, ci, v->faithful ? 0 : v->gpu.gi[gi].ci[ci].incarnation);
 }
 
 bool handle_is_device(const void *value)
 {
     struct handle_fields h;
     return unpack(value, &h) && (h.kind == KIND_GPU || h.kind == KIND_MIG);
+}
+
+bool handle_is_mig_device(const void *value)
+{
+    struct handle_fields h;
+    return unpack(value, &h) && h.kind == KIND_MIG;
 }
 
 struct machine *entry_machine(void)
@@ -241,6 +263,26 @@ static bool is_current(const struct handle_fields *h, const struct sim_gpu *c)
     return h->ci < SIM_CI_MAX && g->ci[h->ci].used && g->ci[h->ci].incarnation == h->incarnation;
 }
 
+/* For a MIG device, also sets the view's IDs. */
+static bool is_recorded(const struct handle_fields *h, struct view *v)
+{
+    if (h->kind == KIND_MIG)
+        return cache_mig_device_at(v, h->incarnation, &v->gi, &v->ci);
+    if (h->kind == KIND_GPU)
+        return true;
+    return cache_has_gi(v, h->gi) && (h->kind == KIND_GI || cache_has_ci(v, h->ci));
+}
+
+/* Passes on the result of taking a view, unless the view's instance is gone. */
+static nvmlReturn_t require_instance(nvmlReturn_t rc, const struct view *v)
+{
+    if (rc != NVML_SUCCESS || v->gi == SIM_NO_INSTANCE)
+        return rc;
+    const struct sim_gi *g = view_instance(v);
+    bool exists = g->used && (v->ci == SIM_NO_INSTANCE || g->ci[v->ci].used);
+    return exists ? NVML_SUCCESS : NVML_ERROR_NO_PERMISSION;
+}
+
 static void hide_unknown_instances(struct view *v)
 {
     for (uint32_t gi = 0; gi < SIM_GI_MAX; gi++)
@@ -258,6 +300,7 @@ static nvmlReturn_t make_view(const struct handle_fields *h, struct view *ret)
     *ret =
         (struct view){ .machine = m,
                        .ordinal = h->gpu,
+                       .faithful = machine_host(m).mig_traits & SIM_FAITHFUL,
                        .is_mig = h->kind == KIND_MIG,
                        .gi = h->kind == KIND_GPU ? SIM_NO_INSTANCE : h->gi,
                        .ci = h->kind == KIND_GPU || h->kind == KIND_GI ? SIM_NO_INSTANCE : h->ci };
@@ -269,7 +312,8 @@ static nvmlReturn_t make_view(const struct handle_fields *h, struct view *ret)
         return NVML_ERROR_GPU_IS_LOST;
     if (ret->gpu.faults & SIM_FAULT_STALE_MIG)
         hide_unknown_instances(ret);
-    return is_current(h, &ret->gpu) ? NVML_SUCCESS : NVML_ERROR_INVALID_ARGUMENT;
+    bool valid = ret->faithful ? is_recorded(h, ret) : is_current(h, &ret->gpu);
+    return valid ? NVML_SUCCESS : NVML_ERROR_INVALID_ARGUMENT;
 }
 
 static nvmlReturn_t invalid_handle(void)
@@ -277,12 +321,17 @@ static nvmlReturn_t invalid_handle(void)
     return core_machine() ? NVML_ERROR_INVALID_ARGUMENT : NVML_ERROR_UNINITIALIZED;
 }
 
-nvmlReturn_t view_any(nvmlDevice_t device, struct view *ret)
+nvmlReturn_t view_recorded_device(nvmlDevice_t device, struct view *ret)
 {
     struct handle_fields h;
     if (!unpack(device, &h) || (h.kind != KIND_GPU && h.kind != KIND_MIG))
         return invalid_handle();
     return make_view(&h, ret);
+}
+
+nvmlReturn_t view_any(nvmlDevice_t device, struct view *ret)
+{
+    return require_instance(view_recorded_device(device, ret), ret);
 }
 
 nvmlReturn_t view_gpu(nvmlDevice_t device, struct view *ret)
@@ -301,16 +350,23 @@ nvmlReturn_t view_parent(nvmlDevice_t device, struct view *ret)
     return rc;
 }
 
-nvmlReturn_t view_gi(nvmlGpuInstance_t gi, struct view *ret)
+nvmlReturn_t view_recorded_gi(nvmlGpuInstance_t gi, struct view *ret)
 {
     struct handle_fields h;
     return unpack(gi, &h) && h.kind == KIND_GI ? make_view(&h, ret) : invalid_handle();
 }
 
+nvmlReturn_t view_gi(nvmlGpuInstance_t gi, struct view *ret)
+{
+    return require_instance(view_recorded_gi(gi, ret), ret);
+}
+
 nvmlReturn_t view_ci(nvmlComputeInstance_t ci, struct view *ret)
 {
     struct handle_fields h;
-    return unpack(ci, &h) && h.kind == KIND_CI ? make_view(&h, ret) : invalid_handle();
+    if (!unpack(ci, &h) || h.kind != KIND_CI)
+        return invalid_handle();
+    return require_instance(make_view(&h, ret), ret);
 }
 
 nvmlReturn_t view_number(nvmlDevice_t device, unsigned int *ret, query_number_fn query)

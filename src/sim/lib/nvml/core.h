@@ -16,7 +16,7 @@
  * A view is a consistent copy of a GPU's state; taking one applies the GPU's faults (slow, hang,
  * lost). A handle encodes its kind, GPU, instance IDs and incarnation in its bits. It therefore
  * needs no freeing, and a handle to a destroyed instance never matches a later one at the same
- * placement.
+ * placement. With SIM_FAITHFUL, it names a record of sim/lib/nvml/session_cache.h instead.
  */
 #ifndef DIVVY_SIM_NVML_CORE_H
 #define DIVVY_SIM_NVML_CORE_H
@@ -39,7 +39,8 @@ struct view {
     uint32_t ordinal;
     const struct sim_gpu_model *gpu_model;
     struct sim_gpu gpu;
-    bool is_mig; /* a MIG device, identified by gi and ci; unused IDs are SIM_NO_INSTANCE */
+    bool faithful; /* the machine has SIM_FAITHFUL */
+    bool is_mig;   /* a MIG device, identified by gi and ci; unused IDs are SIM_NO_INSTANCE */
     uint32_t gi;
     uint32_t ci;
 };
@@ -56,24 +57,35 @@ bool core_others_hold_gpu(uint32_t ordinal);
 struct machine *core_machine(void);
 /* The loaded driver's name for a profile: "MIG 7g.80gb". */
 void core_profile_name(const char *name, char *ret, size_t size);
+/* The same for a compute profile, whose name lacks "+me" in the real library. */
+void core_ci_profile_name(const struct view *v, const char *name, char *ret, size_t size);
 
-/* Create handles. An instance's incarnation is taken from the view. */
+/*
+ * Create handles, and their records in the session's cache. An instance's incarnation is taken from
+ * the view. A MIG device's handle needs cache_update_mig_devices first.
+ */
 nvmlDevice_t handle_gpu(uint32_t ordinal);
 nvmlDevice_t handle_mig(const struct view *v, uint32_t gi, uint32_t ci);
 nvmlGpuInstance_t handle_gi(const struct view *v, uint32_t gi);
 nvmlComputeInstance_t handle_ci(const struct view *v, uint32_t gi, uint32_t ci);
 /* Is the value one of this library's device handles? Never dereferences it. */
 bool handle_is_device(const void *value);
+bool handle_is_mig_device(const void *value);
 
 /*
  * Create views. Errors: UNINITIALIZED; INVALID_ARGUMENT for an invalid handle, one of another kind,
- * or a destroyed instance; GPU_IS_LOST; DRIVER_NOT_LOADED if the machine was taken down.
+ * or a destroyed instance; GPU_IS_LOST; DRIVER_NOT_LOADED if the machine was taken down. With
+ * SIM_FAITHFUL, an instance that another process has destroyed gives NO_PERMISSION, because the
+ * library fails to open its capability.
  */
 nvmlReturn_t view_any(nvmlDevice_t device, struct view *ret);    /* GPU or MIG device */
 nvmlReturn_t view_gpu(nvmlDevice_t device, struct view *ret);    /* MIG: NOT_SUPPORTED */
 nvmlReturn_t view_parent(nvmlDevice_t device, struct view *ret); /* MIG: its parent GPU */
 nvmlReturn_t view_gi(nvmlGpuInstance_t gi, struct view *ret);
 nvmlReturn_t view_ci(nvmlComputeInstance_t ci, struct view *ret);
+/* Like view_any and view_gi, for queries that need only the session's record of an instance. */
+nvmlReturn_t view_recorded_device(nvmlDevice_t device, struct view *ret);
+nvmlReturn_t view_recorded_gi(nvmlGpuInstance_t gi, struct view *ret);
 
 /*
  * Implement the many functions that return one number: take a view, then call `query`, which writes

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/macros.h"
 #include "sim/driver_root.h"
+#include "sim/lib/nvml/mig_handle_refusals.h"
 
 /* Only a permission error denies access; a missing node or driver does not. */
 static bool is_refusal(int rc)
@@ -56,12 +57,21 @@ bool access_monitor(const struct machine *m)
     return !is_refusal(sim_root_may_open(root, node));
 }
 
-/* The calls that nvml.h reserves for root or a privileged user. */
-static bool is_privileged(const char *function)
+static bool changes_settings(const char *function)
+{
+    return text_starts(function, "nvmlDeviceSet") || text_starts(function, "nvmlDeviceReset");
+}
+
+static bool lists_instances(const char *function)
+{
+    return text_same(function, "nvmlDeviceGetGpuInstances") ||
+           text_same(function, "nvmlDeviceGetGpuInstanceById");
+}
+
+/* The calls about instances that nvml.h reserves for root or a privileged user. */
+static bool manages_instances(const char *function)
 {
     static const char *const prefixes[] = {
-        "nvmlDeviceSet",
-        "nvmlDeviceReset",
         "nvmlDeviceCreateGpuInstance",
         "nvmlDeviceGetGpuInstances",
         "nvmlDeviceGetGpuInstanceById",
@@ -79,13 +89,27 @@ static bool is_privileged(const char *function)
     return false;
 }
 
+static bool is_refused(const struct machine *m, const struct sim_gpu *c, const char *function)
+{
+    bool no_admin = c->faults & SIM_FAULT_NO_ADMIN;
+    if (!(machine_host(m).mig_traits & SIM_FAITHFUL) || !manages_instances(function))
+        return no_admin;
+    if (lists_instances(function) && sim_gpu_instances(c) == 0)
+        return false;
+    return no_admin || !machine_is_writable(m);
+}
+
 int entry_permission_error(const struct entry_call *call)
 {
-    const struct machine *m = is_privileged(call->function) ? core_machine() : NULL;
+    nvmlReturn_t refusal = mig_handle_refusal(call);
+    if (refusal != NVML_SUCCESS)
+        return (int)refusal;
+    bool privileged = changes_settings(call->function) || manages_instances(call->function);
+    const struct machine *m = privileged ? core_machine() : NULL;
     for (uint32_t i = 0; m && i < machine_gpu_count(m); i++) {
         struct sim_gpu c;
         machine_gpu(m, i, &c);
-        if ((c.faults & SIM_FAULT_NO_ADMIN) && (entry_gpus(call) & 1u << i))
+        if ((entry_gpus(call) & 1u << i) && is_refused(m, &c, call->function))
             return NVML_ERROR_NO_PERMISSION;
     }
     return NVML_SUCCESS;

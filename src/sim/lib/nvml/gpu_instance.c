@@ -5,6 +5,10 @@
 #include "base/cleanup.h"
 #include "base/macros.h"
 #include "sim/lib/nvml/core.h"
+#include "sim/lib/nvml/session_cache.h"
+
+/* The newest branch that was seen to misplace the name in version 3 of a profile. */
+#define BRANCH_MISPLACED_NAME 555
 
 /* The number of profile indexes that a branch knows; higher ones are INVALID_ARGUMENT. */
 static uint32_t known_indexes(uint32_t branch)
@@ -26,6 +30,16 @@ static const struct sim_profile *profile_by_id(const struct view *v, unsigned in
     return p && p->index < known_indexes(core_branch()) ? p : NULL;
 }
 
+/* The library accepts the IDs of an A100's and an A30's profiles on every GPU. */
+static bool library_knows(const struct view *v, unsigned int id)
+{
+    static const unsigned int ids[] = { 0, 5, 6, 9, 14, 15, 19, 20, 21 };
+    for (size_t i = 0; v->faithful && i < ARRAY_LEN(ids); i++)
+        if (ids[i] == id)
+            return true;
+    return profile_by_id(v, id);
+}
+
 /* Profiles can be queried if MIG is enabled, or on any MIG-capable GPU from branch 550. */
 static nvmlReturn_t view_plannable(nvmlDevice_t device, struct view *ret)
 {
@@ -42,26 +56,37 @@ static nvmlReturn_t view_enabled(nvmlDevice_t device, struct view *ret)
     return rc == NVML_SUCCESS && !ret->gpu.mig_current ? NVML_ERROR_NOT_SUPPORTED : rc;
 }
 
+/* The real library answers these queries with MIG off too. */
+static nvmlReturn_t view_listable(nvmlDevice_t device, struct view *ret)
+{
+    nvmlReturn_t rc = view_gpu(device, ret);
+    if (rc != NVML_SUCCESS)
+        return rc;
+    bool answers =
+        ret->faithful ? ret->gpu_model->mig_enable != SIM_MIG_NONE : ret->gpu.mig_current;
+    return answers ? NVML_SUCCESS : NVML_ERROR_NOT_SUPPORTED;
+}
+
 /* ---- profiles ---- */
 
 static nvmlReturn_t find_by_index(nvmlDevice_t device, unsigned int index, const void *info,
-                                  const struct sim_profile **ret)
+                                  struct view *v, const struct sim_profile **ret)
 {
-    struct view v;
-    nvmlReturn_t rc = view_plannable(device, &v);
+    nvmlReturn_t rc = view_plannable(device, v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!info || index >= known_indexes(core_branch()))
         return NVML_ERROR_INVALID_ARGUMENT;
-    *ret = sim_gpu_model_profile_at(v.gpu_model, index);
+    *ret = sim_gpu_model_profile_at(v->gpu_model, index);
     return *ret ? NVML_SUCCESS : NVML_ERROR_NOT_SUPPORTED;
 }
 
 NVML(nvmlDeviceGetGpuInstanceProfileInfo, nvmlDevice_t device, unsigned int index,
      nvmlGpuInstanceProfileInfo_t *info)
 {
+    struct view v;
     const struct sim_profile *p;
-    nvmlReturn_t rc = find_by_index(device, index, info, &p);
+    nvmlReturn_t rc = find_by_index(device, index, info, &v, &p);
     if (rc == NVML_SUCCESS)
         *info = (nvmlGpuInstanceProfileInfo_t){ .id = p->id,
                                                 .sliceCount = p->slices,
@@ -111,25 +136,52 @@ static void fill_v3(const struct sim_profile *p, nvmlGpuInstanceProfileInfo_v3_t
     core_profile_name(p->name, info->name, sizeof info->name);
 }
 
+/* The library composes the name from version 2's fields, and writes it at version 2's offset. */
+static void misplace_name(const struct sim_profile *p, nvmlGpuInstanceProfileInfo_v2_t *info)
+{
+    memset(((nvmlGpuInstanceProfileInfo_v3_t *)(void *)info)->name, 0, sizeof info->name);
+    const char *suffix = strchr(p->name, '+');
+    (void)snprintf(info->name, sizeof info->name, "MIG %ug.0gb%s", info->sliceCount,
+                   suffix ? suffix : ""); /* fits */
+}
+
+static bool has_version_3(const nvmlGpuInstanceProfileInfo_v2_t *info)
+{
+    return info->version == NVML_TAG(nvmlGpuInstanceProfileInfo_v3_t, 3) && core_branch() >= 550;
+}
+
+static bool has_valid_version(const nvmlGpuInstanceProfileInfo_v2_t *info)
+{
+    return info->version == NVML_TAG(nvmlGpuInstanceProfileInfo_v2_t, 2) || has_version_3(info);
+}
+
 /* Versions 2 and 3 share a symbol and a size; the version tag selects one. */
-static nvmlReturn_t fill_versioned(const struct sim_profile *p,
+static nvmlReturn_t fill_versioned(const struct view *v, const struct sim_profile *p,
                                    nvmlGpuInstanceProfileInfo_v2_t *info)
 {
-    if (info->version == NVML_TAG(nvmlGpuInstanceProfileInfo_v2_t, 2))
-        fill_v2(p, info);
-    else if (info->version == NVML_TAG(nvmlGpuInstanceProfileInfo_v3_t, 3) && core_branch() >= 550)
+    if (!has_valid_version(info))
+        return NVML_ERROR_INVALID_ARGUMENT;
+    bool v3 = has_version_3(info);
+    if (v3)
         fill_v3(p, (nvmlGpuInstanceProfileInfo_v3_t *)(void *)info);
     else
-        return NVML_ERROR_INVALID_ARGUMENT;
+        fill_v2(p, info);
+    if (v->faithful && v3 && core_branch() <= BRANCH_MISPLACED_NAME)
+        misplace_name(p, info);
+    if (v->faithful)
+        info->version = 0;
     return NVML_SUCCESS;
 }
 
 NVML(nvmlDeviceGetGpuInstanceProfileInfoV, nvmlDevice_t device, unsigned int index,
      nvmlGpuInstanceProfileInfo_v2_t *info)
 {
+    struct view v;
     const struct sim_profile *p;
-    nvmlReturn_t rc = find_by_index(device, index, info, &p);
-    return rc == NVML_SUCCESS ? fill_versioned(p, info) : rc;
+    nvmlReturn_t rc = find_by_index(device, index, info, &v, &p);
+    if (rc == NVML_ERROR_NOT_SUPPORTED && v.faithful && info && !has_valid_version(info))
+        return NVML_ERROR_INVALID_ARGUMENT;
+    return rc == NVML_SUCCESS ? fill_versioned(&v, p, info) : rc;
 }
 
 NVML(nvmlDeviceGetGpuInstanceProfileInfoByIdV, nvmlDevice_t device, unsigned int id,
@@ -142,10 +194,22 @@ NVML(nvmlDeviceGetGpuInstanceProfileInfoByIdV, nvmlDevice_t device, unsigned int
     if (!info)
         return NVML_ERROR_INVALID_ARGUMENT;
     const struct sim_profile *p = profile_by_id(&v, id);
-    return p ? fill_versioned(p, info) : NVML_ERROR_NOT_SUPPORTED;
+    return p ? fill_versioned(&v, p, info) : NVML_ERROR_NOT_SUPPORTED;
 }
 
 /* ---- placements and capacity ---- */
+
+/* For an ID that only other GPU models have, the real library finds no placements. */
+static nvmlReturn_t find_by_id(const struct view *v, unsigned int id,
+                               const struct sim_profile **ret)
+{
+    static const struct sim_profile absent = { .placement_count = 0 };
+    if (!library_knows(v, id))
+        return v->faithful ? NVML_ERROR_INVALID_ARGUMENT : NVML_ERROR_NOT_SUPPORTED;
+    const struct sim_profile *p = profile_by_id(v, id);
+    *ret = p ? p : &absent;
+    return NVML_SUCCESS;
+}
 
 static nvmlReturn_t find_for_plan(nvmlDevice_t device, unsigned int id, const void *ret_count,
                                   const struct sim_profile **ret)
@@ -156,8 +220,7 @@ static nvmlReturn_t find_for_plan(nvmlDevice_t device, unsigned int id, const vo
         return rc;
     if (!ret_count)
         return NVML_ERROR_INVALID_ARGUMENT;
-    *ret = profile_by_id(&v, id);
-    return *ret ? NVML_SUCCESS : NVML_ERROR_NOT_SUPPORTED;
+    return find_by_id(&v, id, ret);
 }
 
 static void copy_placements(const struct sim_profile *p, nvmlGpuInstancePlacement_t *ret)
@@ -202,16 +265,15 @@ NVML(nvmlDeviceGetGpuInstanceRemainingCapacity, nvmlDevice_t device, unsigned in
      unsigned int *count)
 {
     struct view v;
-    nvmlReturn_t rc = view_enabled(device, &v);
-    if (rc != NVML_SUCCESS)
-        return rc;
-    if (!count)
-        return NVML_ERROR_INVALID_ARGUMENT;
-    const struct sim_profile *p = profile_by_id(&v, id);
-    if (!p)
-        return NVML_ERROR_NOT_SUPPORTED;
-    *count = mig_gi_remaining(v.gpu_model, &v.gpu, p, core_branch());
-    return NVML_SUCCESS;
+    const struct sim_profile *p;
+    nvmlReturn_t rc = view_plannable(device, &v);
+    if (rc == NVML_SUCCESS && !v.faithful && !v.gpu.mig_current)
+        rc = NVML_ERROR_NOT_SUPPORTED;
+    if (rc == NVML_SUCCESS)
+        rc = count ? find_by_id(&v, id, &p) : NVML_ERROR_INVALID_ARGUMENT;
+    if (rc == NVML_SUCCESS)
+        *count = mig_gi_remaining(v.gpu_model, &v.gpu, p, core_branch());
+    return rc;
 }
 
 /* ---- create and destroy ---- */
@@ -275,7 +337,9 @@ NVML(nvmlGpuInstanceDestroy, nvmlGpuInstance_t instance)
 {
     struct view v;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
-    nvmlReturn_t rc = view_gi(instance, &v);
+    nvmlReturn_t rc = view_recorded_gi(instance, &v);
+    if (rc == NVML_SUCCESS && !view_instance(&v)->used)
+        rc = NVML_ERROR_INVALID_ARGUMENT;
     if (rc == NVML_SUCCESS)
         rc = code_of(machine_edit_begin(v.machine, &edit, NULL));
     if (rc != NVML_SUCCESS)
@@ -285,7 +349,10 @@ NVML(nvmlGpuInstanceDestroy, nvmlGpuInstance_t instance)
         return NVML_ERROR_INVALID_ARGUMENT;
     rc = code_of(
         mig_gi_destroy(edit.state, v.ordinal, v.gi, sim_gi_busy(v.machine, v.ordinal, v.gi)));
-    return rc == NVML_SUCCESS ? core_commit(v.machine, &edit) : rc;
+    if (rc != NVML_SUCCESS)
+        return rc;
+    cache_remove_gi(&v);
+    return core_commit(v.machine, &edit);
 }
 
 /* ---- lookup ---- */
@@ -294,11 +361,11 @@ NVML(nvmlDeviceGetGpuInstances, nvmlDevice_t device, unsigned int id, nvmlGpuIns
      unsigned int *count)
 {
     struct view v;
-    nvmlReturn_t rc = view_enabled(device, &v);
+    nvmlReturn_t rc = view_listable(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     const struct sim_profile *p = profile_by_id(&v, id);
-    if (!instances || !count || !p)
+    if (!instances || !count || !library_knows(&v, id))
         return NVML_ERROR_INVALID_ARGUMENT;
     *count = 0;
     for (uint32_t gi = 0; gi < SIM_GI_MAX; gi++)
@@ -310,12 +377,12 @@ NVML(nvmlDeviceGetGpuInstances, nvmlDevice_t device, unsigned int id, nvmlGpuIns
 NVML(nvmlDeviceGetGpuInstanceById, nvmlDevice_t device, unsigned int id, nvmlGpuInstance_t *ret)
 {
     struct view v;
-    nvmlReturn_t rc = view_enabled(device, &v);
+    nvmlReturn_t rc = view_listable(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!ret)
         return NVML_ERROR_INVALID_ARGUMENT;
-    if (id >= SIM_GI_MAX || !v.gpu.gi[id].used)
+    if (id >= SIM_GI_MAX || (!v.gpu.gi[id].used && !cache_has_gi(&v, id)))
         return NVML_ERROR_NOT_FOUND;
     *ret = handle_gi(&v, id);
     return NVML_SUCCESS;
@@ -324,15 +391,15 @@ NVML(nvmlDeviceGetGpuInstanceById, nvmlDevice_t device, unsigned int id, nvmlGpu
 NVML(nvmlGpuInstanceGetInfo, nvmlGpuInstance_t instance, nvmlGpuInstanceInfo_t *info)
 {
     struct view v;
-    nvmlReturn_t rc = view_gi(instance, &v);
+    nvmlReturn_t rc = view_recorded_gi(instance, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!info)
         return NVML_ERROR_INVALID_ARGUMENT;
-    struct sim_span span = view_instance(&v)->span;
+    struct sim_span span = cache_gi_span(&v);
     *info = (nvmlGpuInstanceInfo_t){ .device = handle_gpu(v.ordinal),
                                      .id = v.gi,
-                                     .profileId = view_profile(&v)->id,
+                                     .profileId = cache_gi_profile(&v)->id,
                                      .placement = { .start = span.start, .size = span.size } };
     return NVML_SUCCESS;
 }

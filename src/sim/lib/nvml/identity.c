@@ -5,6 +5,7 @@
 
 #include "sim/lib/nvml/device_permissions.h"
 #include "sim/lib/nvml/core.h"
+#include "sim/lib/nvml/session_cache.h"
 
 NVML(nvmlDeviceGetName, nvmlDevice_t device, char *name, unsigned int length)
 {
@@ -15,7 +16,8 @@ NVML(nvmlDeviceGetName, nvmlDevice_t device, char *name, unsigned int length)
     if (!v.is_mig)
         return copy_out_text(v.gpu_model->name, name, length);
     char text[160], profile[80];
-    core_profile_name(mig_device_profile(v.gpu_model, &v.gpu, v.gi, v.ci), profile, sizeof profile);
+    core_ci_profile_name(&v, mig_device_profile(v.gpu_model, &v.gpu, v.gi, v.ci), profile,
+                         sizeof profile);
     (void)snprintf(text, sizeof text, "%s %s", v.gpu_model->name, profile); /* fits: 64 + 80 + 1 */
     return copy_out_text(text, name, length);
 }
@@ -23,7 +25,7 @@ NVML(nvmlDeviceGetName, nvmlDevice_t device, char *name, unsigned int length)
 NVML(nvmlDeviceGetUUID, nvmlDevice_t device, char *uuid, unsigned int length)
 {
     struct view v;
-    nvmlReturn_t rc = view_any(device, &v);
+    nvmlReturn_t rc = view_recorded_device(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!v.is_mig)
@@ -46,7 +48,7 @@ NVML(nvmlDeviceGetSerial, nvmlDevice_t device, char *serial, unsigned int length
 NVML(nvmlDeviceGetIndex, nvmlDevice_t device, unsigned int *index)
 {
     struct view v;
-    nvmlReturn_t rc = view_any(device, &v);
+    nvmlReturn_t rc = view_recorded_device(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!index)
@@ -55,13 +57,9 @@ NVML(nvmlDeviceGetIndex, nvmlDevice_t device, unsigned int *index)
         *index = access_gpus_before(v.machine, v.ordinal);
         return NVML_SUCCESS;
     }
-    uint32_t gi, ci;
-    for (uint32_t i = 0; access_mig_device_at(&v, i, &gi, &ci); i++)
-        if (gi == v.gi && ci == v.ci) {
-            *index = i;
-            return NVML_SUCCESS;
-        }
-    return NVML_ERROR_NOT_FOUND;
+    if (!v.faithful)
+        cache_update_mig_devices(&v);
+    return cache_mig_device_index(&v, v.gi, v.ci, index) ? NVML_SUCCESS : NVML_ERROR_NOT_FOUND;
 }
 
 static nvmlReturn_t ask_minor(const struct view *v, unsigned int *ret)

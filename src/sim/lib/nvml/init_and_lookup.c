@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "sim/lib/nvml/device_permissions.h"
 #include "sim/lib/nvml/core.h"
+#include "sim/lib/nvml/session_cache.h"
 
 NVML(nvmlInitWithFlags, unsigned int flags)
 {
@@ -173,7 +174,7 @@ static nvmlReturn_t attach(uint32_t ordinal, nvmlDevice_t *ret)
     if (!core_has_gpu(v.machine, ordinal))
         return NVML_ERROR_NOT_FOUND;
     if (!access_gpu(v.machine, v.gpu.minor))
-        return NVML_ERROR_NO_PERMISSION;
+        return v.faithful ? NVML_ERROR_NOT_FOUND : NVML_ERROR_NO_PERMISSION;
     core_open_gpu(ordinal);
     *ret = handle_gpu(ordinal);
     return NVML_SUCCESS;
@@ -264,6 +265,7 @@ static nvmlReturn_t attach_mig(uint32_t ordinal, uint32_t gi, uint32_t ci, nvmlD
         return rc;
     if (!v.gpu.gi[gi].ci[ci].used || !access_mig(v.machine, v.gpu.minor, gi, ci))
         return NVML_ERROR_NOT_FOUND;
+    cache_update_mig_devices(&v);
     *ret = handle_mig(&v, gi, ci);
     return NVML_SUCCESS;
 }

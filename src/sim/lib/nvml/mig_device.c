@@ -1,11 +1,11 @@
 /* MIG devices: compute instance handles that clients use like GPU handles. */
-#include "sim/lib/nvml/device_permissions.h"
 #include "sim/lib/nvml/core.h"
+#include "sim/lib/nvml/session_cache.h"
 
 NVML(nvmlDeviceIsMigDeviceHandle, nvmlDevice_t device, unsigned int *is_mig)
 {
     struct view v;
-    nvmlReturn_t rc = view_any(device, &v);
+    nvmlReturn_t rc = view_recorded_device(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!is_mig)
@@ -17,13 +17,13 @@ NVML(nvmlDeviceIsMigDeviceHandle, nvmlDevice_t device, unsigned int *is_mig)
 static nvmlReturn_t give_id(nvmlDevice_t device, unsigned int *ret, bool compute)
 {
     struct view v;
-    nvmlReturn_t rc = view_any(device, &v);
+    nvmlReturn_t rc = view_recorded_device(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!ret)
         return NVML_ERROR_INVALID_ARGUMENT;
     if (!v.is_mig)
-        return NVML_ERROR_NOT_SUPPORTED;
+        return v.faithful ? NVML_ERROR_INVALID_ARGUMENT : NVML_ERROR_NOT_SUPPORTED;
     *ret = compute ? v.ci : v.gi;
     return NVML_SUCCESS;
 }
@@ -38,7 +38,7 @@ NVML(nvmlDeviceGetComputeInstanceId, nvmlDevice_t device, unsigned int *id)
     return give_id(device, id, true);
 }
 
-/* The maximum, not the current number; 0 without MIG support. */
+/* The maximum, not the current number; 0 without MIG support, and in the real library with MIG off. */
 NVML(nvmlDeviceGetMaxMigDeviceCount, nvmlDevice_t device, unsigned int *count)
 {
     struct view v;
@@ -47,7 +47,7 @@ NVML(nvmlDeviceGetMaxMigDeviceCount, nvmlDevice_t device, unsigned int *count)
         return rc;
     if (!count)
         return NVML_ERROR_INVALID_ARGUMENT;
-    *count = v.gpu_model->slices;
+    *count = v.faithful && !v.gpu.mig_current ? 0 : v.gpu_model->slices;
     return NVML_SUCCESS;
 }
 
@@ -61,9 +61,10 @@ NVML(nvmlDeviceGetMigDeviceHandleByIndex, nvmlDevice_t device, unsigned int inde
         return rc;
     if (v.gpu_model->mig_enable == SIM_MIG_NONE)
         return NVML_ERROR_NOT_SUPPORTED;
-    if (!mig_device || index >= v.gpu_model->slices)
+    if (!mig_device || (index >= v.gpu_model->slices && !v.faithful))
         return NVML_ERROR_INVALID_ARGUMENT;
-    if (!access_mig_device_at(&v, index, &gi, &ci))
+    cache_update_mig_devices(&v);
+    if (!cache_mig_device_at(&v, index, &gi, &ci))
         return NVML_ERROR_NOT_FOUND;
     *mig_device = handle_mig(&v, gi, ci);
     return NVML_SUCCESS;
@@ -72,13 +73,13 @@ NVML(nvmlDeviceGetMigDeviceHandleByIndex, nvmlDevice_t device, unsigned int inde
 NVML(nvmlDeviceGetDeviceHandleFromMigDeviceHandle, nvmlDevice_t mig_device, nvmlDevice_t *device)
 {
     struct view v;
-    nvmlReturn_t rc = view_any(mig_device, &v);
+    nvmlReturn_t rc = view_recorded_device(mig_device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!device)
         return NVML_ERROR_INVALID_ARGUMENT;
     if (!v.is_mig)
-        return NVML_ERROR_NOT_SUPPORTED;
+        return v.faithful ? NVML_ERROR_INVALID_ARGUMENT : NVML_ERROR_NOT_SUPPORTED;
     *device = handle_gpu(v.ordinal);
     return NVML_SUCCESS;
 }
