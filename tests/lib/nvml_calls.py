@@ -64,6 +64,9 @@ def create(ordinal, profile, start, ci_profile):
     info = GpuInstanceInfo()
     NVML.nvmlGpuInstanceGetInfo(instance, ctypes.byref(info))
     if ci_profile >= 0:
+        # NVIDIA's library accepts only a compute profile that the session has asked about.
+        NVML.nvmlGpuInstanceGetComputeInstanceProfileInfo(instance, ctypes.c_uint(ci_profile), 0,
+                                                          (ctypes.c_uint * 9)())
         rc = NVML.nvmlGpuInstanceCreateComputeInstance(instance, ctypes.c_uint(ci_profile),
                                                        ctypes.byref(part))
     return {"rc": rc, "gi": info.id, "start": info.placement.start}
