@@ -8,6 +8,9 @@
 #include "base/text.h"
 #include "host/driver/internal.h"
 
+#define RETRIES 40
+#define RETRY_DELAY_US 25000
+
 static const char *setting(const char *given, const char *variable)
 {
     const char *value = given ? given : getenv(variable);
@@ -155,6 +158,14 @@ bool driver_call_was_refused(nvmlReturn_t code)
 {
     return code == NVML_ERROR_NO_PERMISSION || code == NVML_ERROR_NOT_SUPPORTED ||
            code == NVML_ERROR_FUNCTION_NOT_FOUND;
+}
+
+bool driver_should_retry(nvmlReturn_t code, int *tries)
+{
+    if (code != NVML_ERROR_IN_USE || ++*tries > RETRIES)
+        return false;
+    (void)usleep(RETRY_DELAY_US); /* an interruption only shortens the wait */
+    return true;
 }
 
 const char *driver_missing_privilege(void)

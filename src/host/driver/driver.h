@@ -120,8 +120,8 @@ int driver_snapshot(struct driver *d, const struct driver_skip *skip, size_t ski
  * again. It is an error if the step is not needed (-EEXIST for a create, -ENOENT for a destroy),
  * since another program or a reset must have changed the GPU.
  *
- *   -EBUSY   in use by processes or (GI destroy) by a compute instance. A mode
- *            change first waits about a second for other clients to close the GPU
+ *   -EBUSY   in use by processes or (GI destroy) by a compute instance. The step
+ *            is first retried for a second, since a program that only reads holds it too
  *   -ENOSPC  not enough free resources
  *   -EACCES  requires root, or access to the mig/config capability
  *   -ENODEV  the GPU is lost or missing

@@ -108,6 +108,16 @@ nvmlReturn_t driver_note_result(struct driver *d, nvmlReturn_t code);
 
 /* Whether a call was denied, unsupported or missing, which says nothing about the GPU's health. */
 bool driver_call_was_refused(nvmlReturn_t code);
+/*
+ * Any program that reads an instance or a GPU holds it for a moment, and a change is then refused.
+ * If `code` is such a refusal, waits a little and returns true, for a second in all:
+ *
+ *     int tries = 0;
+ *     do
+ *         r = change();
+ *     while (driver_should_retry(r, &tries));
+ */
+bool driver_should_retry(nvmlReturn_t code, int *tries);
 /* What the caller lacks after NO_PERMISSION: "this needs root", or the capability if it is root. */
 const char *driver_missing_privilege(void);
 

@@ -136,6 +136,18 @@ static nvmlReturn_t create_at(const struct step_context *w, nvmlGpuInstance_t *r
     return NVML_ERROR_FUNCTION_NOT_FOUND;
 }
 
+static nvmlReturn_t remove_gi(const struct library *lib, nvmlGpuInstance_t gi)
+{
+    nvmlReturn_t r;
+    int tries = 0;
+    if (!lib->nvmlGpuInstanceDestroy)
+        return NVML_ERROR_FUNCTION_NOT_FOUND;
+    do
+        r = lib->nvmlGpuInstanceDestroy(gi);
+    while (driver_should_retry(r, &tries));
+    return r;
+}
+
 static int create_gi(struct step_context *w, struct err *e)
 {
     struct gi_search existing;
@@ -146,7 +158,11 @@ static int create_gi(struct step_context *w, struct err *e)
         return code;
     if (existing.found)
         return refuse_with_text(w, -EEXIST, e, "the instance already exists");
-    nvmlReturn_t r = create_at(w, &gi);
+    nvmlReturn_t r;
+    int tries = 0;
+    do
+        r = create_at(w, &gi);
+    while (driver_should_retry(r, &tries));
     if (r == NVML_ERROR_INVALID_ARGUMENT)
         return refuse_with_text(w, -ENOTSUP, e, "the GPU does not support this placement");
     if (r != NVML_SUCCESS)
@@ -158,8 +174,7 @@ static int create_gi(struct step_context *w, struct err *e)
         w->s.gi = info.id;
         return 0;
     }
-    if (w->lib->nvmlGpuInstanceDestroy)
-        (void)w->lib->nvmlGpuInstanceDestroy(gi); /* -EIO makes the caller check again */
+    (void)remove_gi(w->lib, gi); /* -EIO makes the caller check again */
     return refuse_with_text(w, -EIO, e,
                             "the driver did not create the requested profile and placement");
 }
@@ -170,9 +185,7 @@ static int destroy_gi(struct step_context *w, struct err *e)
     int code = need_gi(w, &existing, e);
     if (code < 0)
         return code;
-    if (!w->lib->nvmlGpuInstanceDestroy)
-        return refuse(w, NVML_ERROR_FUNCTION_NOT_FOUND, e);
-    nvmlReturn_t r = w->lib->nvmlGpuInstanceDestroy(existing.handle);
+    nvmlReturn_t r = remove_gi(w->lib, existing.handle);
     if (r != NVML_SUCCESS)
         return refuse_for(w, r, w->s.gi, e);
     code = find_gi(w, &existing, e);
@@ -241,6 +254,18 @@ static void find_ci(struct step_context *w, nvmlGpuInstance_t gi)
             w->s.ci = id;
 }
 
+static nvmlReturn_t remove_ci(const struct library *lib, nvmlComputeInstance_t ci)
+{
+    nvmlReturn_t r;
+    int tries = 0;
+    if (!lib->nvmlComputeInstanceDestroy)
+        return NVML_ERROR_FUNCTION_NOT_FOUND;
+    do
+        r = lib->nvmlComputeInstanceDestroy(ci);
+    while (driver_should_retry(r, &tries));
+    return r;
+}
+
 /* The response to querying a compute instance. */
 static nvmlReturn_t query_ci(const struct step_context *w, nvmlComputeInstance_t ci)
 {
@@ -262,7 +287,11 @@ static int create_ci(struct step_context *w, struct err *e)
     find_ci(w, existing.handle);
     if (w->s.ci != NOT_AN_INSTANCE)
         return refuse_with_text(w, -EEXIST, e, "the instance already exists");
-    nvmlReturn_t r = create_ci_at(w, existing.handle, &ci);
+    nvmlReturn_t r;
+    int tries = 0;
+    do
+        r = create_ci_at(w, existing.handle, &ci);
+    while (driver_should_retry(r, &tries));
     if (r == NVML_ERROR_INVALID_ARGUMENT)
         return refuse_with_text(w, -ENOTSUP, e, "the GPU instance does not support this placement");
     if (r != NVML_SUCCESS)
@@ -270,8 +299,7 @@ static int create_ci(struct step_context *w, struct err *e)
     if (read_back_ci(w, ci))
         return 0;
     r = query_ci(w, ci);
-    bool removed = w->lib->nvmlComputeInstanceDestroy &&
-                   w->lib->nvmlComputeInstanceDestroy(ci) == NVML_SUCCESS;
+    bool removed = remove_ci(w->lib, ci) == NVML_SUCCESS;
     if (removed && driver_call_was_refused(r))
         return refuse(w, r, e); /* unlike -EIO, this leaves nothing to undo */
     return refuse_with_text(w, -EIO, e,
@@ -300,10 +328,8 @@ static int destroy_ci(struct step_context *w, struct err *e)
     nvmlReturn_t r = ci_by_id(w, existing.handle, &ci);
     if (r == NVML_ERROR_NOT_FOUND || r == NVML_ERROR_INVALID_ARGUMENT)
         return refuse_with_text(w, -ENOENT, e, "the compute instance does not exist");
-    if (r == NVML_SUCCESS && !w->lib->nvmlComputeInstanceDestroy)
-        r = NVML_ERROR_FUNCTION_NOT_FOUND;
     if (r == NVML_SUCCESS)
-        r = w->lib->nvmlComputeInstanceDestroy(ci);
+        r = remove_ci(w->lib, ci);
     if (r != NVML_SUCCESS)
         return refuse_for(w, r, w->s.gi, e);
     if (ci_by_id(w, existing.handle, &ci) == NVML_SUCCESS)
@@ -472,6 +498,19 @@ static int read_back_reset(struct step_context *w, struct err *e)
     return 0;
 }
 
+/* A try starts a program, so the second is measured and not counted. */
+static int run_reset(const struct step_context *w, const char *bus_id, struct err *e)
+{
+    int64_t until_us = clock_now().boot_us + CLOCK_SECOND;
+    for (int tries = 0;;) {
+        int code = driver_run_reset(w->d, w->s.gpu_uuid, bus_id, e);
+        bool in_use = code == -EBUSY && strcasestr(e->text, "in use");
+        bool patient = tries == 0 || clock_now().boot_us < until_us;
+        if (!in_use || !patient || !driver_should_retry(NVML_ERROR_IN_USE, &tries))
+            return code;
+    }
+}
+
 static int reset_gpu(struct step_context *w, struct err *e)
 {
     char bus_id[GPU_BUS_ID_SIZE];
@@ -480,7 +519,7 @@ static int reset_gpu(struct step_context *w, struct err *e)
     memcpy(bus_id, w->known->bus_id, sizeof bus_id);
     driver_release(w->d);
     w->dev = NULL; /* handles do not survive a release */
-    int code = driver_run_reset(w->d, w->s.gpu_uuid, bus_id, &failed);
+    int code = run_reset(w, bus_id, &failed);
     int back = driver_ensure_open(w->d, e);
     if (back < 0)
         return back;

@@ -105,6 +105,17 @@ static nvmlReturn_t set_scheduler(const struct change *c)
                : r;
 }
 
+static nvmlReturn_t set_patiently(const struct change *c,
+                                  nvmlReturn_t (*set)(const struct change *))
+{
+    nvmlReturn_t r;
+    int tries = 0;
+    do
+        r = set(c);
+    while (driver_should_retry(r, &tries));
+    return r;
+}
+
 /* A VM may have started since the step was planned. */
 static int check_idle(struct change *c, struct err *e)
 {
@@ -159,9 +170,9 @@ static int perform(struct change *c, struct err *e)
             return err_set(e, -EBUSY, "that would remove the vGPUs that the GPU has");
         return set_vfs(c, e);
     case VGPU_SET_HETEROGENEOUS:
-        return check_nvml(c, set_heterogeneous(c), e);
+        return check_nvml(c, set_patiently(c, set_heterogeneous), e);
     case VGPU_SET_SCHEDULER:
-        return check_nvml(c, set_scheduler(c), e);
+        return check_nvml(c, set_patiently(c, set_scheduler), e);
     case VGPU_CREATE:
         code = check_creatable(c, e);
         break;
