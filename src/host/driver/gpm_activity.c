@@ -4,6 +4,9 @@
  * One sample is kept per instance. The next poll that is late enough yields the activity in
  * between, and replaces the sample. Instance IDs are reused immediately after repartitioning, so a
  * sample is also keyed by the slice's UUID.
+ *
+ * For one sample, NVML holds every instance of the GPU several times, with up to 700 requests. So
+ * once the slices have their first values, each poll renews only the oldest of a GPU.
  */
 #include <math.h>
 #include <stdlib.h>
@@ -22,6 +25,7 @@ struct activity {
     nvmlGpmSample_t sample;                        /* owned; NULL: sampling failed */
     int64_t taken_boot_us;
     bool known, seen;
+    bool settled;            /* it has had two samples */
     struct telemetry meters; /* valid if `known`; has TELEMETRY_GRAPHICS_PPM */
     int64_t since_boot_us;   /* start of the window of `meters` */
 };
@@ -153,6 +157,7 @@ static void update_activity(struct driver *d, nvmlDevice_t dev, struct cached_gp
     nvmlGpmSample_t s = take_sample(d, dev, a->gi, k);
     a->known = s && a->sample && window_us <= WINDOW_MAX_US &&
                compute_metrics(&d->lib, a->sample, s, &a->meters);
+    a->settled = s && a->sample;
     a->since_boot_us = a->taken_boot_us;
     drop_sample(d, &a->sample);
     a->sample = s;
@@ -167,12 +172,24 @@ static void forget_unseen(struct driver *d, const struct gpu *c)
             drop_activity(d, i - 1);
 }
 
+/* Whether no other slice of its GPU has waited longer, and none was renewed in this poll. */
+static bool has_its_turn(const struct driver *d, const struct activity *a, int64_t now_boot_us)
+{
+    for (const struct activity *b = d->activities; b < d->activities + d->activity_count; b++) {
+        bool competes = b->settled && strcmp(b->gpu, a->gpu) == 0;
+        if (competes && (b->taken_boot_us < a->taken_boot_us || b->taken_boot_us == now_boot_us))
+            return false;
+    }
+    return true;
+}
+
 static void add_slice(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, const struct gpu *c,
                       struct slice *s, int64_t now_boot_us)
 {
     struct activity *a = find(d, c, s->gi, s->uuid);
     a->seen = true;
-    update_activity(d, dev, k, a, now_boot_us);
+    if (!a->settled || has_its_turn(d, a, now_boot_us))
+        update_activity(d, dev, k, a, now_boot_us);
     s->load_known = a->known;
     s->load_percent =
         a->known ? (uint32_t)((a->meters.values[TELEMETRY_GRAPHICS_PPM] + 5000) / 10000) : 0;
