@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
+
 static const struct profile *profile_by_size(const struct gpu_model *b,
                                              const nvmlDeviceAttributes_t *a)
 {
@@ -34,8 +36,9 @@ bool infer_profile(const struct gpu_model *b, const char *name, const nvmlDevice
         word += strlen("1c.");
     }
     const struct profile *p = gpu_model_profile_by_name(b, word);
-    if (!p)
-        p = profile_by_size(b, a);
+    const struct profile *alike = profile_by_size(b, a);
+    if (!p || (alike && text_starts(alike->name, p->name))) /* the name may lack its "+me" */
+        p = alike;
     if (!p)
         return false;
     s->profile_id = p->id;

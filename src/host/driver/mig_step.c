@@ -199,16 +199,19 @@ static int destroy_gi(struct step_context *w, struct err *e)
 
 /* ---- compute instances ---- */
 
+/* The query is needed for any size: until it is made, a session refuses to create an instance. */
 static int choose_ci_profile(struct step_context *w, nvmlGpuInstance_t gi, struct err *e)
 {
     const struct profile *p = gpu_model_profile_by_id(w->gpu_model, w->s.profile_id);
+    uint32_t full_id;
+    bool has_full = p && driver_full_ci_profile(w->d, gi, p, &full_id);
     if (w->s.ci_slices && (!p || w->s.ci_slices != p->slices))
         return 0;
-    /* For a full-size instance, query the profile ID: an offline plan only guessed it. */
-    if (!p || !driver_full_ci_profile(w->d, gi, p, &w->s.ci_profile_id))
+    if (!has_full)
         return refuse_with_text(
             w, -ENOTSUP, e,
             "the driver lists no compute instance profile that fills the GPU instance");
+    w->s.ci_profile_id = full_id; /* an offline plan only guessed it */
     w->s.ci_slices = p->slices;
     w->s.ci_start = 0;
     return 0;
