@@ -48,6 +48,33 @@ bool infer_profile(const struct gpu_model *b, const char *name, const nvmlDevice
     return true;
 }
 
+/* The power of two that is nearest to how often the smallest profile fits in the largest. */
+static uint32_t count_units(uint64_t least_bytes, uint64_t most_bytes)
+{
+    uint32_t units = 1;
+    while (units < GPU_MODEL_UNITS_MAX && least_bytes * units * 3 < most_bytes * 2)
+        units *= 2;
+    return units;
+}
+
+void infer_geometry(struct gpu_model *b)
+{
+    uint64_t least = UINT64_MAX, most = 1;
+    for (const struct profile *p = b->profiles; p < b->profiles + b->profile_count; p++) {
+        least = p->mem_bytes < least ? p->mem_bytes : least;
+        most = p->mem_bytes > most ? p->mem_bytes : most;
+    }
+    uint32_t total = count_units(least, most);
+    for (struct profile *p = b->profiles; p < b->profiles + b->profile_count; p++) {
+        uint32_t units = (uint32_t)((p->mem_bytes * total + most / 2) / most);
+        p->units = units ? units : 1;
+        p->start_count = 0;
+        for (uint32_t start = 0; start + p->units <= total; start += p->units)
+            p->starts[p->start_count++] = (uint8_t)start;
+        p->unconfirmed = true;
+    }
+}
+
 /* Backtracking over the slices from `index` on; `used` has a bit per occupied memory unit. */
 static bool place_from(struct gpu *c, size_t index, uint32_t used)
 {

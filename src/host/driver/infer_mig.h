@@ -18,6 +18,12 @@
 bool infer_profile(const struct gpu_model *b, const char *name, const nvmlDeviceAttributes_t *a,
                    struct slice *s);
 
+/*
+ * Gives each profile a size in memory units and aligned placements, from its share of the largest
+ * profile's memory, and marks it unconfirmed. For a model whose placements nobody knows.
+ */
+void infer_geometry(struct gpu_model *b);
+
 /* Sets `start` and `ci_start` of all slices. False if they do not fit on the GPU together. */
 bool infer_placements(struct gpu *c);
 

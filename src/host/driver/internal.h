@@ -38,6 +38,7 @@ struct cached_gpu {
     bool links_queried[2]; /* indexed by MIG mode, since MIG disables the links */
     struct counter_sample counters;
     struct gpu_model *gpu_models[2]; /* indexed by MIG mode; NULL: not queried yet */
+    bool placements_inferred;        /* of gpu_models[1]: its slices can be used, but not changed */
     struct instances *instances;     /* as this session first listed them; NULL: it has not */
     struct vgpu_cache *vgpu;         /* NULL unless it is a vGPU host */
 };

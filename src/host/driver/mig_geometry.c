@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "host/driver/recording/record.h"
+#include "host/driver/infer_mig.h"
 #include "host/driver/internal.h"
 
 #define INDEX_MAX 64 /* profile indexes to query; libraries have 10 to 18 */
@@ -158,19 +159,22 @@ static void add_totals(struct gpu_model *b, const struct profile *p)
     grow(&b->ofas, p->ofas);
 }
 
-static void query_profiles(struct driver *d, nvmlDevice_t dev, struct gpu_model *b)
+/* With `placed`, only the profiles whose placements the driver tells. */
+static void query_profiles(struct driver *d, nvmlDevice_t dev, bool placed, struct gpu_model *b)
 {
     for (unsigned int i = 0; i < INDEX_MAX && b->profile_count < GPU_MODEL_PROFILES_MAX; i++) {
         struct profile_info t = { .id = 0 };
         nvmlReturn_t r = query_profile(&d->lib, dev, i, &t);
         if (library_try_older(r))
-            return; /* past the last index that this library knows */
+            break; /* past the last index that this library knows */
         struct profile *p = &b->profiles[b->profile_count];
-        if (r != NVML_SUCCESS || !fill_profile(&d->lib, dev, i, &t, p))
-            continue;
-        add_totals(b, p);
-        b->profile_count++;
+        if (r == NVML_SUCCESS && (fill_profile(&d->lib, dev, i, &t, p) || !placed))
+            b->profile_count++;
     }
+    if (!placed)
+        infer_geometry(b);
+    for (uint32_t i = 0; i < b->profile_count; i++)
+        add_totals(b, &b->profiles[i]);
 }
 
 static bool field_u32(const struct library *lib, nvmlDevice_t dev, unsigned int id, uint32_t *ret)
@@ -200,7 +204,7 @@ static void borrow_profiles(struct driver *d, const struct cached_gpu *k, struct
 {
     auto_free struct gpu_model *other = mem_new(sizeof *other);
     for (int i = 0; i < 2; i++)
-        if (k->gpu_models[i] && k->gpu_models[i]->profile_count)
+        if (k->gpu_models[i] && k->gpu_models[i]->profile_count && !k->placements_inferred)
             *other = *k->gpu_models[i];
     if (!other->profile_count && d->gpu_model &&
         !d->gpu_model(k->name, k->pci_device_id, other, d->gpu_model_arg))
@@ -249,9 +253,13 @@ const struct gpu_model *driver_gpu_model(struct driver *d, nvmlDevice_t dev, str
     if (record_active())
         query_for_recording(&d->lib, dev);
     if (b->activation != MIG_NONE) {
-        query_profiles(d, dev, b);
+        query_profiles(d, dev, true, b);
         if (!b->profile_count)
             borrow_profiles(d, k, b);
+        if (!b->profile_count && mig_on) { /* only changing slices needs their placements */
+            query_profiles(d, dev, false, b);
+            k->placements_inferred = b->profile_count > 0;
+        }
     }
     k->gpu_models[mig_on] = b;
     if (mig_on && k->gpu_models[0] && !k->gpu_models[0]->profile_count)

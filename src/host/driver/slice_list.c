@@ -278,7 +278,9 @@ static int check_outline(struct driver *d, nvmlDevice_t dev, const struct instan
 static nvmlReturn_t list_slices(struct listing *l, nvmlDevice_t dev)
 {
     struct gpu *c = l->gpu;
-    nvmlReturn_t r = driver_each_gi(l->d, dev, l->known->gpu_models[1], add_gi, l);
+    nvmlReturn_t r = l->known->placements_inferred
+                         ? NVML_ERROR_NO_PERMISSION
+                         : driver_each_gi(l->d, dev, l->known->gpu_models[1], add_gi, l);
     if (r == NVML_SUCCESS && !has_all_devices(l))
         r = NVML_ERROR_NOT_SUPPORTED;
     c->slices_fixed = driver_call_was_refused(r) && add_fixed_slices(l);
