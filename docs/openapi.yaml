@@ -1996,6 +1996,7 @@ components:
         resumes_wall_us: {type: integer, nullable: true, description: "If the present occurrence was changed alone, the time from which `weekly` and `length_us` apply again"}
         own_release_after_us: {type: integer, description: Absent if the server's setting applies}
         note: {type: string, nullable: true, description: "In the response to a change, its effect on running jobs. For a new booking, the effect of MIG on programs outside the queue"}
+        spares_before_wall_us: {type: integer, nullable: true, description: "When a user made it, or last added time to it. It stops no job that started earlier. Null for an operator's booking"}
         begun_wall_us: {type: integer, nullable: true, description: When divvyd began the occurrence}
         allocations: {type: array, items: {$ref: "#/components/schemas/BookedAllocation"}}
         at_risk: {type: boolean, description: "Its GPUs will not be free in time as things stand, and no others are"}

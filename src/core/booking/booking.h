@@ -67,6 +67,8 @@ struct booking {
     bool for_account;
     uid_t by_uid; /* who made it */
     char by[33];
+    /* When a user made it or last added time to it; 0: an operator did. See booking_spares. */
+    int64_t spares_before_wall_us;
 
     struct request request;
     struct placement place; /* owned; positions only, without instance IDs */
@@ -105,6 +107,12 @@ void booking_set_occurrence(struct booking *b, int64_t from_wall_us);
 static inline int64_t booking_until_us(const struct booking *b)
 {
     return b->from_wall_us + b->length_us - b->shortened_us;
+}
+
+/* A user's booking stops only jobs that started after it was made. An operator's spares none. */
+static inline bool booking_spares(const struct booking *b, int64_t started_wall_us)
+{
+    return started_wall_us < b->spares_before_wall_us;
 }
 
 /* The end of the occurrence that begins at `from_wall_us`. */

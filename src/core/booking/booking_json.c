@@ -229,6 +229,7 @@ static const struct json_row booking_rows[] = {
     { "for_account", BOOKING(for_account) },
     { "by_uid", BOOKING(by_uid), JSON_REQUIRED },
     { "by", BOOKING(by), JSON_REQUIRED },
+    { "spares_before_wall_us", BOOKING(spares_before_wall_us), JSON_OR_NULL, JSON_TIME },
     { "", JSON_STRUCT_AT(struct booking, request), .rows = resource_rows },
     { "from_wall_us", BOOKING(from_wall_us), JSON_REQUIRED | JSON_OR_NULL, JSON_TIME },
     { "until_wall_us", .put = put_until },

@@ -104,8 +104,10 @@ static int64_t longest_extension_us(const struct edit *x, int64_t refused_us)
     while (high - low > 1) {
         int64_t mid = low + (high - low) / 2;
         const struct booking_change c = { .add_us = mid * CLOCK_MINUTE, .once = x->change->once };
-        struct booking b;
-        if (booking_change_apply(x->old, &c, x->now, &b, NULL) == 0 && can_stay(x, &b))
+        struct booking b = { .id = 0 };
+        int r = booking_change_apply(x->old, &c, x->now, &b, NULL);
+        b.spares_before_wall_us = x->changed.spares_before_wall_us;
+        if (r == 0 && can_stay(x, &b))
             low = mid;
         else
             high = mid;
@@ -283,6 +285,8 @@ static int change(struct edit *x, struct text *note, struct err *e)
     if (r < 0)
         return r;
     x->adds_time = booking_adds_time(&x->changed, x->old, x->now.wall_us);
+    if (x->adds_time) /* it counts as a new booking */
+        x->changed.spares_before_wall_us = x->who->is_operator ? 0 : x->now.wall_us;
     r = x->who->is_operator ? 0 : check_user(x, e);
     if (r == 0)
         r = check_running_jobs(x, e);

@@ -113,7 +113,7 @@ void booking_add_obstacles(struct text *t, struct daemon *d, const struct bookin
     maintenance_windows_mark(d);
     AUTO(inventory) struct inventory nominal = { .gpus = NULL };
     const struct inventory *inv = &nominal;
-    sched_nominal_inventory(d->sched, gpus_cached_inventory(d), now, &nominal);
+    sched_nominal_inventory(d->sched, gpus_cached_inventory(d), b, now, &nominal);
     for (size_t i = 0, listed = 0; i < inv->gpu_count && listed < LISTED_MAX; i++) {
         AUTO(text) struct text one = TEXT_INIT;
         const struct inventory_gpu *c = &inv->gpus[i];

@@ -169,6 +169,7 @@ static int make(struct daemon *d, const struct api_caller *who, const struct boo
     if (r < 0)
         return r;
     struct booking b = booking_from_request(o, now.wall_us);
+    b.spares_before_wall_us = who->is_operator ? 0 : now.wall_us;
     r = set_holder(d, who, o, &b, e);
     if (r == 0)
         r = place(d, who, &b, now, e);

@@ -216,6 +216,7 @@ static bool tell_scheduler(const struct job *j, struct now now)
     struct sched_overtime o = { .booked = j->booking && job_has_overtime(&j->facts) };
     if (is_subject(j))
         o = state_of(j, now);
+    o.started_wall_us = j->attempt->started_wall_us ? j->attempt->started_wall_us : now.wall_us;
     return sched_set_overtime(j->daemon->sched, j->id, &o);
 }
 

@@ -1,4 +1,5 @@
 """A job without --time runs on, and leaves only for a booking, a service, maintenance or an earlier reservation."""
+import re
 import time
 
 import pytest
@@ -238,6 +239,83 @@ def test_the_limit_of_a_job_that_has_waited_ends_at_its_deadline(box):
     assert round(site.await_start(job)["limit_us"] / 1e6 / HOUR) == 48
     site.restart()
     assert round(site.divvy.show(job)["limit_us"] / 1e6 / HOUR) == 48
+
+
+# ---- a user's booking ----
+
+USERS_MAY_BOOK = "soft_defaults: on\nbookings: {per_user: 2, max_ahead: 30d}\n"
+ELSEWHERE = ("--chdir", "/", "--output", "/dev/null")
+
+
+def ask_to_book(site, *words):
+    done = site.divvy.run("book", *words, user=OTHER, check=False)
+    return done.returncode, " ".join(done.stderr.split())
+
+
+@pytest.mark.root
+def test_a_users_booking_waits_for_the_limit_of_a_job_that_already_runs(box):
+    site = Site(box, config=USERS_MAY_BOOK)
+    training = site.start(*GPU, *BUSY)
+    limit = site.divvy.show(training)["start_wall_us"] / 1e6 + 7 * DAY
+    site.go_to(site.after(2 * DAY))
+    status, said = ask_to_book(site, *GPU, "--time", "1m")
+    assert status == 1 and f"is held by #{training} " in said
+    free = re.search(r"The next free time is (.*?): ", said)[1]
+    start = time.mktime(time.strptime(free, "%a %d %b %Y %H:%M"))
+    assert limit - 1 <= start <= limit + 2 * MINUTE
+    assert ask_to_book(site, *GPU, "--from", local(start), "--time", "1h")[0] == 0
+
+    status, said = ask_to_book(site, "change", 1, "--from", local(site.after(HOUR)))
+    assert status == 1 and f"The next free time is {free}" in said
+    site.submit(*GPU, "--time", "7d", *ELSEWHERE, *SLEEP, user=OTHER)
+    site.go_to(site.after(2 * HOUR))
+    assert site.is_left_alone(training) and "divvy:" not in site.output(training)
+    site.divvy.run("book", "change", 1, "--from", local(site.after(HOUR)))  # An operator may.
+    site.await_text(training, WARNING)
+
+
+@pytest.mark.slow
+@pytest.mark.root
+def test_a_users_booking_stops_a_job_that_started_later_but_cannot_grow_beside_it(box):
+    site = Site(box, config=USERS_MAY_BOOK)
+    start = site.after(7 * DAY - HOUR)  # The job's limit ends within the booking.
+    assert ask_to_book(site, *GPU, "--from", local(start), "--time", "2h")[0] == 0
+    later = site.start(*GPU, *BUSY)
+    status, said = ask_to_book(site, "change", 1, "--time", "+1h")
+    assert status == 1 and f"cannot be extended: gpu0 is held by #{later} " in said
+    assert ask_to_book(site, "change", 1, "--time", "110m")[0] == 0
+    booked = site.submit(*GPU, "--time", "1h", *ELSEWHERE, *SLEEP, user=OTHER)
+    site.go_to(start - 3 * HOUR)
+    site.await_text(later, WARNING)
+    site.restart()
+    assert not site.bookings()[0]["at_risk"]
+    site.go_to(start)
+    assert site.await_start(booked)["booking"] == 1
+
+
+@pytest.mark.slow
+@pytest.mark.root
+def test_a_users_booking_keeps_sparing_a_job_after_a_restart_and_a_lost_gpu(box):
+    site = Site(box, "rtx4090:2", config=USERS_MAY_BOOK)
+    training, start = site.start(*GPU, *BUSY), site.after(3 * DAY)
+    assert ask_to_book(site, *GPU, "--from", local(start), "--time", "2h")[0] == 0
+    site.restart()
+    site.divvy.run("pool", f"gpu{site.bookings()[0]['allocations'][0]['gpu']}", "off")
+    site.submit(*GPU, "--time", "1h", *ELSEWHERE, *SLEEP, user=OTHER)
+    until(lambda: look(site.divvy) and site.bookings()[0]["at_risk"], "the booking finds no other GPU")
+    site.go_to(start + HOUR)
+    assert site.is_left_alone(training) and "divvy:" not in site.output(training)
+
+
+@pytest.mark.slow
+@pytest.mark.root
+def test_a_user_extends_a_booking_in_which_their_job_without_a_time_runs(box):
+    site = Site(box, config=USERS_MAY_BOOK)
+    assert ask_to_book(site, *GPU, "--time", "1h")[0] == 0
+    own = site.submit(*GPU, *ELSEWHERE, *SLEEP, user=OTHER)
+    site.await_start(own)
+    assert ask_to_book(site, "change", 1, "--time", "+1h")[0] == 0
+    assert site.is_left_alone(own) and not site.bookings()[0]["at_risk"]
 
 
 # ---- the end of a booking ----

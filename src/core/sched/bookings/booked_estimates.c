@@ -92,7 +92,7 @@ void sched_estimate_booked_starts(struct sched *s, const struct inventory *inv,
     AUTO(placement) struct placement booked = booking_remaining(b);
     AUTO(time_windows) struct time_windows added = { .list = NULL };
     auto_free int64_t *times = mem_new((count + 1) * sizeof *times);
-    struct nominal_view view = nominal_view_begin_warned(s, inv, now);
+    struct nominal_view view = nominal_view_begin_warned(s, inv, b, now);
     struct estimator a = { s, &view.inv, now, booking_window_user(b), booked, .times = times };
     /* A job that has not started in the last cycle waits for another one to end. */
     int64_t first_us = now.boot_us + !b->preparing, last_us = 0;

@@ -139,7 +139,7 @@ bool sched_place_booking(struct sched *s, const struct inventory *inv, struct bo
         return true;
     if (!nominal_view_differs(s))
         return false;
-    struct nominal_view v = nominal_view_begin(s, inv, now);
+    struct nominal_view v = nominal_view_begin_for(s, inv, b, now);
     bool found = sched_place_booking_apart(s, &v.inv, others, b, now, ret);
     nominal_view_end(&v);
     return found;
@@ -220,13 +220,35 @@ static bool period_is_free(const struct search *a, const struct inventory *vacat
     return node_is_free(a->s, &w, from_us);
 }
 
+/* True if the booking has counted on stopping a job that it spares once it is changed to `b`. */
+static bool meets_newly_spared_job(struct sched *s, const struct booking *old,
+                                   const struct booking *b, struct now now)
+{
+    AUTO(placement) struct placement remaining = booking_remaining(b);
+    const struct time_window present = { .holder.kind = WINDOW_BOOKING, .kept.place = remaining };
+    int64_t from_us = sched_boot_us(s, b->from_wall_us, now);
+    for (const struct entry *e = s->runs; e; e = e->right) {
+        int64_t started_us = e->run->overtime.started_wall_us;
+        const struct time_window *own = booking_window_of_job(s, e);
+        bool is_newly_spared = booking_spares(b, started_us) && !booking_spares(old, started_us);
+        bool runs_in_it = own && own->holder.booking == b->id;
+        bool overlaps = entry_ends_us(e) > from_us && time_window_keeps(&present, &e->run->place);
+        bool could_leave = e->nominal_us < e->limit_us && !runs_in_it;
+        if (is_newly_spared && could_leave && overlaps)
+            return true;
+    }
+    return false;
+}
+
 bool sched_booking_can_stay(struct sched *s, const struct inventory *inv,
                             struct booking_list others, const struct booking *old,
                             const struct booking *b, struct now now)
 {
+    if (meets_newly_spared_job(s, old, b, now))
+        return false;
     struct booking_period added[2 * STARTS_MAX];
     AUTO(inventory) struct inventory vacated = { .gpus = NULL };
-    struct nominal_view v = nominal_view_begin(s, inv, now);
+    struct nominal_view v = nominal_view_begin_for(s, inv, b, now);
     copy_without_jobs(s, &v.inv, b->id, &vacated);
     struct search a = search_begin(s, &v.inv, others, b, now);
     size_t count =
@@ -303,7 +325,7 @@ static struct search search_begin_wide(struct sched *s, const struct inventory *
 int64_t sched_next_free_start(struct sched *s, const struct inventory *inv,
                               struct booking_list others, const struct booking *b, struct now now)
 {
-    struct nominal_view v = nominal_view_begin(s, inv, now);
+    struct nominal_view v = nominal_view_begin_for(s, inv, b, now);
     struct search a = search_begin_wide(s, &v.inv, others, b, now);
     struct booking moved = *b;
     struct placement place = { .items = NULL };
@@ -350,7 +372,7 @@ bool sched_booking_is_possible(struct sched *s, const struct inventory *inv,
 {
     if (sched_booking_is_apart(s, inv, b, now))
         return true;
-    struct nominal_view v = nominal_view_begin(s, inv, now);
+    struct nominal_view v = nominal_view_begin_for(s, inv, b, now);
     bool possible = sched_booking_is_apart(s, &v.inv, b, now);
     nominal_view_end(&v);
     return possible;

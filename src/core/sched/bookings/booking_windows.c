@@ -47,7 +47,9 @@ static struct time_window *add_window(struct sched *s, const struct booking *b,
         kept.from_us = now.boot_us;
     kept.need = default_need(s, &kept.place);
     time_window_add(s, &holder, &kept);
-    return &s->windows.list[s->windows.count - 1];
+    struct time_window *added = &s->windows.list[s->windows.count - 1];
+    added->spares_before_wall_us = b->spares_before_wall_us;
+    return added;
 }
 
 static void add_window_for_the_rest(struct sched *s, const struct booking *b, int64_t from_wall_us,

@@ -60,7 +60,8 @@ struct booking_list {
 
 /*
  * Finds a placement that is free for every occurrence of `b`, if running jobs end at their time
- * limits, or else with their nominal length. The caller frees `ret`. Changes nothing.
+ * limits, or else if those that it does not spare end with their nominal length. The caller frees
+ * `ret`. Changes nothing.
  */
 bool sched_place_booking(struct sched *s, const struct inventory *inv, struct booking_list others,
                          const struct booking *b, struct now now, struct placement *ret);
@@ -70,7 +71,8 @@ bool sched_place_booking_apart(struct sched *s, const struct inventory *inv,
                                struct placement *ret);
 /*
  * True if `b`, a changed form of the present booking `old`, can keep its placement: that is free
- * for the time that the change adds. Jobs that run in the booking are no obstacle to extending it.
+ * for the time that the change adds, and of jobs that only `b` spares. Jobs that run in the booking
+ * are no obstacle to extending it.
  */
 bool sched_booking_can_stay(struct sched *s, const struct inventory *inv,
                             struct booking_list others, const struct booking *old,
@@ -90,9 +92,9 @@ bool sched_booking_is_possible(struct sched *s, const struct inventory *inv,
 /* The same, and no job may be in overtime there. */
 bool sched_booking_is_apart(struct sched *s, const struct inventory *inv, const struct booking *b,
                             struct now now);
-/* Copies the inventory as a new booking sees it. Free it with inventory_done. */
-void sched_nominal_inventory(struct sched *s, const struct inventory *inv, struct now now,
-                             struct inventory *ret);
+/* Copies the inventory as the booking sees it. Free it with inventory_done. */
+void sched_nominal_inventory(struct sched *s, const struct inventory *inv, const struct booking *b,
+                             struct now now, struct inventory *ret);
 
 /* ---- booked_starts.c ---- */
 

@@ -110,6 +110,8 @@ static bool needs_room_of(const struct sched *s, const struct time_window *windo
         return false;
     if (window->gap_us)
         return false;
+    if (job->run->overtime.started_wall_us < window->spares_before_wall_us)
+        return false;
     bool overlaps = from_us < MIN_OF(window->kept.until_us, entry_ends_us(job));
     return overlaps && is_in_the_way(s, job, window);
 }

@@ -4,6 +4,7 @@
  * Such a job is in overtime once it has run for its nominal length. Towards time windows, one that
  * started in a booking is in overtime from the end of that booking instead. Windows are placed as if
  * it had left by then (windows/nominal_view.h), but it is stopped only for a job that then starts.
+ * Towards a booking that spares it (booking_spares), it is like a job with --time.
  *
  * The caller warns the job, says when the warning has run out, and asks after each cycle:
  *
@@ -36,10 +37,11 @@ enum overtime_cause {
 
 /* What the caller knows about a running job. All zero: it is never stopped. */
 struct sched_overtime {
-    bool booked;            /* The job has no --time, and started in a booking. */
-    bool for_windows;       /* The job may be stopped now for the holder of a window. */
-    bool for_reservation;   /* The job may be stopped now for the reservation that it passed. */
-    int64_t window_stop_us; /* `for_windows` becomes true then. It is 0 until the job is warned. */
+    bool booked;             /* The job has no --time, and started in a booking. */
+    bool for_windows;        /* The job may be stopped now for the holder of a window. */
+    bool for_reservation;    /* The job may be stopped now for the reservation that it passed. */
+    int64_t window_stop_us;  /* `for_windows` becomes true then. It is 0 until the job is warned. */
+    int64_t started_wall_us; /* Bookings are compared with it; see booking_spares. */
 };
 
 /* Returns true if the job may now be stopped for somebody else than before. */

@@ -107,6 +107,8 @@ static bool may_be_stopped(const struct search *search, const struct entry *vict
     const struct sched_overtime *overtime = &victim->run->overtime;
     if (victim->run->leaving)
         return false;
+    if (search->booking && booking_spares(search->booking, overtime->started_wall_us))
+        return false;
     if (overtime->for_windows && search->has_window)
         return true;
     bool yields_to_reservation = overtime->for_reservation && has_reservation(search);

@@ -12,6 +12,13 @@ static bool has_overtime(const struct entry *e)
     return e->nominal_us < e->limit_us;
 }
 
+/* `b` is NULL in the view of a service. */
+static bool leaves_early(const struct entry *running, const struct booking *b)
+{
+    bool is_spared = b && booking_spares(b, running->run->overtime.started_wall_us);
+    return has_overtime(running) && !is_spared;
+}
+
 bool nominal_view_differs(const struct sched *s)
 {
     for (const struct entry *e = s->runs; e; e = e->right)
@@ -34,11 +41,11 @@ static bool follows(const struct reservation *r, const struct placement *p, int6
 }
 
 /* The earlier reservations have been changed already, and `y` has their real times. */
-static bool waits_for_overtime(const struct sched_yield *y, size_t at)
+static bool waits_for_overtime(const struct sched_yield *y, const struct booking *b, size_t at)
 {
     const struct reservation *list = y->s->timed_reservations.list;
     for (const struct entry *e = y->s->runs; e; e = e->right)
-        if (has_overtime(e) && follows(&list[at], &e->run->place, entry_ends_us(e)))
+        if (leaves_early(e, b) && follows(&list[at], &e->run->place, entry_ends_us(e)))
             return true;
     for (size_t i = 0; i < at; i++)
         if (list[i].until_us < y->until_us[i] && follows(&list[at], &list[i].place, y->until_us[i]))
@@ -46,25 +53,25 @@ static bool waits_for_overtime(const struct sched_yield *y, size_t at)
     return false;
 }
 
-static bool untimed_waits_for_overtime(const struct sched *s)
+static bool untimed_waits_for_overtime(const struct sched *s, const struct booking *b)
 {
     for (const struct entry *e = s->runs; e; e = e->right)
-        if (has_overtime(e) && e->limit_us == INT64_MAX)
+        if (leaves_early(e, b) && e->limit_us == INT64_MAX)
             return true;
     return false;
 }
 
-static void shorten_reservations(struct sched_yield *y)
+static void shorten_reservations(struct sched_yield *y, const struct booking *b)
 {
     struct sched *s = y->s;
     for (size_t i = 0; i < s->timed_reservations.count; i++) {
         struct reservation *r = &s->timed_reservations.list[i];
-        if (waits_for_overtime(y, i))
+        if (waits_for_overtime(y, b, i))
             sched_yield_job(y, r->entry->id);
         else
             r->until_us = MIN_OF(r->until_us, later(r->from_us, r->entry->nominal_us));
     }
-    if (s->reservation.entry && untimed_waits_for_overtime(s))
+    if (s->reservation.entry && untimed_waits_for_overtime(s, b))
         sched_yield_job(y, s->reservation.entry->id);
 }
 
@@ -81,17 +88,17 @@ static void end_holder(struct inventory *inv, uint64_t job_id, int64_t at_us)
         }
 }
 
-static struct nominal_view begin(struct sched *s, const struct inventory *inv, bool warned,
-                                 struct now now)
+static struct nominal_view begin(struct sched *s, const struct inventory *inv,
+                                 const struct booking *b, bool warned, struct now now)
 {
     struct nominal_view v = { .yield = sched_yield_begin(s),
                               .limits_us = mem_new((s->running + 1) * sizeof *v.limits_us) };
     size_t count = 0;
     simulate_copy_inventory(inv, &v.inv);
-    shorten_reservations(&v.yield);
+    shorten_reservations(&v.yield, b);
     for (struct entry *e = s->runs; e; e = e->right) {
         v.limits_us[count++] = e->limit_us;
-        if (!has_overtime(e))
+        if (!leaves_early(e, b))
             continue;
         int64_t ends_us = MAX_OF(sched_overtime_begins_us(s, e->id), now.boot_us);
         if (warned && !e->run->leaving)
@@ -105,13 +112,19 @@ static struct nominal_view begin(struct sched *s, const struct inventory *inv, b
 
 struct nominal_view nominal_view_begin(struct sched *s, const struct inventory *inv, struct now now)
 {
-    return begin(s, inv, false, now);
+    return begin(s, inv, NULL, false, now);
+}
+
+struct nominal_view nominal_view_begin_for(struct sched *s, const struct inventory *inv,
+                                           const struct booking *b, struct now now)
+{
+    return begin(s, inv, b, false, now);
 }
 
 struct nominal_view nominal_view_begin_warned(struct sched *s, const struct inventory *inv,
-                                              struct now now)
+                                              const struct booking *b, struct now now)
 {
-    return begin(s, inv, true, now);
+    return begin(s, inv, b, true, now);
 }
 
 void nominal_view_end(struct nominal_view *v)
@@ -126,10 +139,10 @@ void nominal_view_end(struct nominal_view *v)
     free(v->limits_us);
 }
 
-void sched_nominal_inventory(struct sched *s, const struct inventory *inv, struct now now,
-                             struct inventory *ret)
+void sched_nominal_inventory(struct sched *s, const struct inventory *inv, const struct booking *b,
+                             struct now now, struct inventory *ret)
 {
-    struct nominal_view v = nominal_view_begin(s, inv, now);
+    struct nominal_view v = nominal_view_begin_for(s, inv, b, now);
     simulate_copy_inventory(&v.inv, ret);
     nominal_view_end(&v);
 }

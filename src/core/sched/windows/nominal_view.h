@@ -6,6 +6,8 @@
  * nominal length. A reservation that waits for a job's overtime blocks nothing, since its real
  * start is unknown. No job may be added, started or removed meanwhile.
  *
+ * In the view of a booking, the running jobs that it spares (booking_spares) keep their time limits.
+ *
  *     struct nominal_view v = nominal_view_begin(s, inv, now);
  *     found = time_window_find(s, &v.inv, …);
  *     nominal_view_end(&v);
@@ -25,9 +27,12 @@ struct nominal_view {
 bool nominal_view_differs(const struct sched *s);
 struct nominal_view nominal_view_begin(struct sched *s, const struct inventory *inv,
                                        struct now now);
+/* The same, as this booking sees it. */
+struct nominal_view nominal_view_begin_for(struct sched *s, const struct inventory *inv,
+                                           const struct booking *b, struct now now);
 /* The same, but a job that was warned at short notice stays until the announced time. */
 struct nominal_view nominal_view_begin_warned(struct sched *s, const struct inventory *inv,
-                                              struct now now);
+                                              const struct booking *b, struct now now);
 void nominal_view_end(struct nominal_view *v);
 
 #endif

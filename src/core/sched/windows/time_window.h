@@ -55,6 +55,7 @@ struct time_window {
         gap_us; /* it stands for many occurrences with this much time between them; 0: for one */
     struct node_need rests; /* booking_rests_need at its start, if `rests_known` */
     bool rests_known;
+    int64_t spares_before_wall_us; /* that of its booking, or 0 */
     /* Only for a kept place; see struct kept_place. */
     uint32_t number;
     bool lent;
