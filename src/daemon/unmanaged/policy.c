@@ -15,14 +15,18 @@
 
 bool uid_is_regular_user(uid_t uid)
 {
-    return uid != (uid_t)-1 && uid >= REGULAR_UID_MIN && uid != NOBODY &&
-           !(uid >= DYNAMIC_FROM && uid <= DYNAMIC_TO);
+    return uid != (uid_t)-1 && uid >= REGULAR_UID_MIN && uid != NOBODY;
+}
+
+bool uid_is_dynamic_user(uid_t uid, const char *cgroups)
+{
+    return uid >= DYNAMIC_FROM && uid <= DYNAMIC_TO && cgroup_is_service(cgroups);
 }
 
 /* Any user can name a program after a monitor. Only display servers may run as regular users. */
 static bool is_service(const struct process_observation *s)
 {
-    return s->service && (!uid_is_regular_user(s->uid) || s->graphics);
+    return s->service && (!uid_is_regular_user(s->uid) || s->dynamic_user || s->graphics);
 }
 
 enum process_class process_class(const struct process_observation *s)

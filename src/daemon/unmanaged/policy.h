@@ -33,8 +33,9 @@ struct process_observation {
     bool service;   /* it has the name of a display server or monitor */
     bool graphics;  /* type G or C+G in nvidia-smi */
     bool mps_server;
-    bool small;    /* it leaves nearly all of the GPU memory to jobs */
-    bool expected; /* its user or its name is in divvy.yaml */
+    bool dynamic_user; /* uid_is_dynamic_user */
+    bool small;        /* it leaves nearly all of the GPU memory to jobs */
+    bool expected;     /* its user or its name is in divvy.yaml */
     uid_t uid;
 };
 
@@ -42,8 +43,10 @@ enum process_class process_class(const struct process_observation *s);
 /* Decides whether jobs can run beside the process. `much_memory`: it leaves them too little. */
 enum process_ownership process_standing(enum process_class whose, bool much_memory);
 
-/* Is this a person's UID? Excludes UIDs below 1000, systemd's dynamic users, and nobody. */
+/* Could this be a person's UID? Excludes UIDs below 1000, and nobody. */
 bool uid_is_regular_user(uid_t uid);
+/* Is it a service with DynamicUser=? People can have the same UIDs, so the cgroup decides. */
+bool uid_is_dynamic_user(uid_t uid, const char *cgroups);
 
 /*
  * Could a process of `uid` (-1: unknown) be the lease holder's? Root and containers may act for

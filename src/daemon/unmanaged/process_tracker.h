@@ -33,7 +33,7 @@ struct tracked_process {
     bool service;     /* part of a service: never terminated */
     bool was_managed; /* it has belonged to a job or lease */
     bool stopped_by_maintenance; /* part of a service under `maintenance` in divvy.yaml */
-    bool container, slurm, kubernetes;
+    bool container, slurm, kubernetes, dynamic_user;
     uint32_t slurm_job;  /* 0: none */
     char attempt[32];    /* the attempt ID that it is tagged with, such as "41.1"; or "" */
     bool much_memory;    /* uses too much memory to run beside a job */

@@ -155,6 +155,7 @@ static void look_up(struct daemon *d, struct tracked_process *v)
     v->uid = o.uid;
     v->container = o.container || cgroup_is_container(o.cgroups);
     v->service = !uid_is_regular_user(o.uid) || v->container || cgroup_is_service(o.cgroups);
+    v->dynamic_user = uid_is_dynamic_user(o.uid, o.cgroups);
     v->stopped_by_maintenance = unmanaged_is_listed_service(d, v->name, o.cgroups);
     v->slurm = cgroup_is_of_pool(o.cgroups, POOL_SLURM);
     v->slurm_job = cgroup_slurm_job(o.cgroups);
@@ -241,6 +242,7 @@ static void classify(struct daemon *d, const struct gpu_record *m, struct gpu_pr
         .service = opener_service_of(v->name) || is_divvyd(v) || serves_vm(&m->last, v),
         .graphics = p->graphics,
         .mps_server = process_is_mps_server(p),
+        .dynamic_user = v->dynamic_user,
         .small = !v->much_memory || is_small(p, all),
         .expected = is_expected(d, v),
         .uid = v->uid,

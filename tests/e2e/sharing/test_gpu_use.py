@@ -388,3 +388,13 @@ def test_every_termination_of_an_unmanaged_process_is_reported_to_its_user(serve
             while f"(pid {process.pid}) was terminated: it used gpu0".encode() not in shown:
                 assert select.select([screen], [], [], harness.PATIENCE)[0], shown
                 shown += screen.read(4096)
+
+
+@pytest.mark.root
+@pytest.mark.slow
+def test_a_person_with_a_uid_of_systemds_dynamic_range_is_no_service(server):
+    divvy = server.start("rtx4090:1", "whole", "strangers: {end: {after: 1s}}")
+    *protected, persons = (server.spawn(PROBE, "-q", "--seconds", "600", user=uid) for uid in (0, 999, 63802))
+    until(lambda: look(divvy) and persons.poll() == -signal.SIGTERM, "it is terminated")
+    look(divvy)
+    assert [process.poll() for process in protected] == [None, None]

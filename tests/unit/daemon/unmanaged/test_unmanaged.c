@@ -65,12 +65,21 @@ static void a_name_alone_makes_no_service(void **state)
 static void regular_users_are_recognized_by_uid(void **state)
 {
     (void)state;
-    const uid_t persons[] = { 1000, 1001, 60000, 100000 };
-    const uid_t others[] = { 0, 999, 61184, 65519, 65534, (uid_t)-1 };
+    const uid_t persons[] = { 1000, 1001, 60000, 61184, 63802, 65519, 100000 };
+    const uid_t others[] = { 0, 999, 65534, (uid_t)-1 };
     for (size_t i = 0; i < sizeof persons / sizeof *persons; i++)
         assert_true(uid_is_regular_user(persons[i]));
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         assert_false(uid_is_regular_user(others[i]));
+
+    const char *unit = "0::/system.slice/dcgm-exporter.service\n";
+    assert_true(uid_is_dynamic_user(63802, unit));
+    assert_false(uid_is_dynamic_user(63802, "0::/user.slice/user-63802.slice/session-3.scope\n"));
+    assert_false(uid_is_dynamic_user(1000, unit));
+    struct process_observation monitor = { .uid = 63802, .service = true };
+    assert_int_equal(process_class(&monitor), PROCESS_CLASS_UNMANAGED);
+    monitor.dynamic_user = true;
+    assert_int_equal(process_class(&monitor), PROCESS_CLASS_SERVICE);
 }
 
 static void the_cgroup_identifies_the_origin(void **state)
