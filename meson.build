@@ -38,11 +38,21 @@ if get_option('killpoints')
   endif
 endif
 
-# Static programs (see src/meson.build) need a static jansson.
+# Static programs (see src/meson.build) need -static-pie and a static jansson. Without either, they
+# are linked dynamically, because every program must be position-independent.
 static_programs = (get_option('b_sanitize') == 'none' and not get_option('fuzz')
-  and not get_option('static_programs').disabled()
-  and cc.links('int main(void) { return 0; }', args: '-static',
-    name: 'static programs'))
+  and not get_option('static_programs').disabled())
+empty_program = 'int main(void) { return 0; }'
+static_pie = ['-fPIE', '-static-pie']
+if static_programs and meson.can_run_host_binaries()
+  # Linking is not enough: with an RPATH from LDFLAGS, such a program crashes before main.
+  trial = cc.run(empty_program, args: static_pie, name: '-static-pie')
+  static_programs = trial.compiled() and trial.returncode() == 0
+elif static_programs
+  static_programs = cc.links(empty_program, args: static_pie, name: '-static-pie')
+endif
+assert(static_programs or not get_option('static_programs').enabled(),
+  'static_programs needs a compiler and a C library with -static-pie, and no sanitizer')
 jansson_dep = dependency('jansson', static: true,
   required: get_option('static_programs').enabled())
 static_programs = static_programs and jansson_dep.found()
@@ -50,7 +60,7 @@ if not static_programs
   jansson_dep = dependency('jansson')
 endif
 # Arguments of executable() for those programs.
-static_program = static_programs ? {'link_args': '-static', 'pie': false} : {}
+static_program = static_programs ? {'link_args': '-static-pie'} : {}
 yaml_dep = dependency('yaml-0.1')
 sqlite_dep = dependency('sqlite3')
 systemd_dep = dependency('libsystemd')

@@ -8,8 +8,10 @@ import sys
 import pytest
 
 import harness
+from installation import introspect
 from source_tree import BUILD
 
+PIE_CHECK = harness.SOURCE / "scripts/pie-check"
 TESTS = '''
 import os
 import signal
@@ -68,5 +70,21 @@ def test_a_program_is_hardened(name):
     options = json.loads((BUILD / "meson-info/intro-buildoptions.json").read_text())
     if {one["name"]: one["value"] for one in options}["optimization"] != "0":  # _FORTIFY_SOURCE needs it
         assert re.search(r"\b__\w*printf_chk\b", elf)
-    if "INTERP" in elf:
-        assert re.search(r"Type: +DYN", elf) and "BIND_NOW" in elf
+    assert "BIND_NOW" in elf
+
+
+def test_every_installed_program_is_position_independent():
+    built = introspect("meson-info")["directories"]["build"] + "/"
+    installed = [BUILD / path.removeprefix(built) for path in introspect("intro-installed") if path.startswith(built)]
+    assert BUILD / "src/divvy-supervise" in installed
+    harness.run(PIE_CHECK, *installed)
+
+
+def test_a_program_at_a_fixed_address_is_found(tmp_path):
+    source = tmp_path / "main.c"
+    source.write_text("int main(void) { return 0; }\n")
+    assert "no program" in harness.run(PIE_CHECK, tmp_path, check=False).stderr
+    for name, options in ("moves", ["-fPIE", "-pie"]), ("is fixed", ["-no-pie"]):
+        harness.run("gcc", *options, source, "-o", tmp_path / name)
+    done = harness.run(PIE_CHECK, tmp_path, check=False)
+    assert (done.returncode, done.stderr) == (1, f"{tmp_path}/is fixed is not position-independent\n")

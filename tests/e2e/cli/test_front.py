@@ -14,8 +14,8 @@ pytestmark = [pytest.mark.unsanitized,
 
 
 def test_the_quick_part_loads_no_library():
-    told = subprocess.run(["ldd", harness.PROGRAMS / "divvy"], capture_output=True, text=True, check=False)
-    assert "not a dynamic executable" in told.stdout + told.stderr
+    elf = harness.run("readelf", "--wide", "--segments", "--dynamic", harness.PROGRAMS / "divvy").stdout
+    assert "LOAD" in elf and "INTERP" not in elf and "NEEDED" not in elf
 
 
 def test_a_user_in_a_files_name_is_asked_of_the_name_service(box):
