@@ -494,6 +494,21 @@ static const char *next_string(const char **p, const char *end)
     return found;
 }
 
+/*
+ * Copies up to `most` strings, or returns NULL if there are none. A request can have half a million,
+ * and strv_add for each would keep the supervisor from enforcing the job's limits for minutes.
+ */
+static char **next_strings(const char **p, const char *end, size_t most)
+{
+    size_t count = 0;
+    for (const char *ahead = *p; count < most && ahead < end; count++)
+        (void)next_string(&ahead, end); /* only counted */
+    char **strings = count ? mem_new((count + 1) * sizeof *strings) : NULL;
+    for (size_t i = 0; i < count; i++)
+        strings[i] = text_dup(next_string(p, end));
+    return strings;
+}
+
 static void read_step(const char *p, const char *end, struct attach_exec_request *ret)
 {
     uint64_t count = 0;
@@ -501,10 +516,8 @@ static void read_step(const char *p, const char *end, struct attach_exec_request
     ret->cwd = text_dup(next_string(&p, end));
     (void)text_parse_u64(next_string(&p, end), 1, JOB_ARGS_MAX, "arguments", &count,
                          NULL); /* on error argv stays empty, which the caller rejects */
-    for (; count && p < end; count--)
-        strv_add(&ret->argv, next_string(&p, end));
-    while (p < end)
-        strv_add(&ret->env, next_string(&p, end));
+    ret->argv = next_strings(&p, end, count);
+    ret->env = next_strings(&p, end, SIZE_MAX);
 }
 
 /* Parses "ALL:FROM:COUNT". Anything else requests no GPUs. */
@@ -534,11 +547,10 @@ static int parse_exec_request(const struct attach *from, unsigned tasks,
     if (from->enter.flags & ATTACH_STEP) {
         read_gpus(term, &ret->gpus);
         read_step(p, end, ret);
-    } else if (*term) {
-        ret->term = text_dup(term);
+    } else {
+        ret->term = *term ? text_dup(term) : NULL;
+        ret->argv = next_strings(&p, end, SIZE_MAX);
     }
-    while (!ret->step && p < end)
-        strv_add(&ret->argv, next_string(&p, end));
     return ret->argv && ret->task < tasks ? 0 : -EINVAL;
 }
 

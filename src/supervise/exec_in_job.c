@@ -95,13 +95,10 @@ static const char *why_not_yet(struct job_execs *v, const struct jobdir_spec *sp
 /* Replaces TERM with the client's, since the command uses the client's terminal. */
 static char **with_term(char *const *env, const char *term)
 {
-    char **all = NULL;
-    for (size_t i = 0; env && env[i]; i++)
-        if (!term || !text_starts(env[i], "TERM="))
-            strv_add(&all, env[i]);
+    char **all = strv_copy(env);
     if (term) {
-        auto_free char *entry = text_fmt("TERM=%s", term);
-        strv_add(&all, entry);
+        environment_remove_prefix(all, "TERM=");
+        environment_add(&all, "TERM", term);
     }
     return all;
 }
