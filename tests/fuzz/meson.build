@@ -31,6 +31,7 @@ fuzz_targets = {
   'ldcache': grant_dep,
   'mountinfo': supervise_dep,
   'scrollback': supervise_dep,
+  'attach': supervise_dep,
   'doctor': doctor_dep,
   'vgpu_request': [proto_dep, vgpu_plan_dep],
   'value': [libdivvy_dep, parse_dep],
