@@ -19,6 +19,13 @@ def refusal(divvy, *words):
     return done.stderr
 
 
+def test_a_copy_does_not_keep_the_deadline(divvy):
+    job = divvy.submit("--time", "1m", "--deadline", "now+1hour", "--", "false")
+    assert divvy.wait(job)["deadline_wall_us"]
+    copy = divvy.wait(divvy.submit("--again", job))
+    assert (copy["state"], copy["limit_us"], copy["deadline_wall_us"]) == ("failed", 60e6, None)
+
+
 def test_a_failed_task_names_its_latest_run(divvy, box):
     array = divvy.submit("--array", "0-1", "--chdir", box.folder, "--", "sh", "-c", "[ $DIVVY_ARRAY_INDEX = 0 ] || [ -e fixed ]")
     divvy.run("wait", array, check=False)

@@ -167,6 +167,18 @@ def test_a_batch_does_not_end_between_its_requests(divvy, box):
     assert lines_when_idle(divvy, box.folder / "ends") == ["1 0/3"]
 
 
+@pytest.mark.root
+def test_nobody_adds_jobs_to_the_batch_of_another_user(divvy, box):
+    lines = box.folder / "jobs.txt"
+    lines.write_text("true\ntrue\n")
+    lines.chmod(0o644)
+    theirs = divvy.json("submit", "--hold", "--output", "/dev/null", "--batch", lines, user=61002, cwd="/")["ids"]
+    body = {"jobs": [{"name": "t", "cwd": str(box.folder), "argv": ["/bin/true"]}]}
+    status, answer = divvy.ask("POST", f"/v1/batch?batch_id={theirs[0]}", body)
+    assert status == 400 and "does not begin a batch of yours" in str(answer)
+    assert [job["id"] for job in divvy.json("queue", "--all")["jobs"]] == theirs
+
+
 def test_lists_tell_the_lines_of_a_batch_file_apart(divvy, box):
     (box.folder / "t.sh").touch()
     divvy.wait(batch(divvy, box, ["sh t.sh 'a b'", "--hold --name mine -- sh t.sh 2"])[0])

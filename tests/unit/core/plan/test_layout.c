@@ -261,6 +261,25 @@ static void modes_are_turned_when_nobody_is_there(void **state)
     assert_int_equal(same.verdict, LAYOUT_AS_WANTED);
 }
 
+static void an_idle_process_outside_the_queue_blocks_a_mode_change(void **state)
+{
+    (void)state;
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu c = *layouts_gpu(&inv, "a100-80gb");
+    struct gpu_process notebook = { .pid = 4711,
+                                    .gi = NOT_AN_INSTANCE,
+                                    .ci = NOT_AN_INSTANCE,
+                                    .ownership = OWNERSHIP_UNMANAGED,
+                                    .name = "python3" };
+    gpu_turn(&c, false);
+    c.gpu.processes = &notebook;
+    c.gpu.process_count = 1;
+    assert_true(inventory_gpu_free(&c)); /* jobs may run beside it */
+    refuses(&c, "slices: [7g.80gb]", LAYOUT_BUSY,
+            "in use: gpu0 (pid 4711 python3, not a Divvy job); MIG can be turned on when that ends",
+            "");
+}
+
 static void a_gpu_that_cannot_is_told(void **state)
 {
     (void)state;
@@ -393,6 +412,7 @@ int main(void)
         cmocka_unit_test(idle_slices_move_only_where_they_must),
         cmocka_unit_test(profiles_that_are_not_known_are_left_alone),
         cmocka_unit_test(modes_are_turned_when_nobody_is_there),
+        cmocka_unit_test(an_idle_process_outside_the_queue_blocks_a_mode_change),
         cmocka_unit_test(a_gpu_that_cannot_is_told),
         cmocka_unit_test(every_maximal_layout_of_every_gpu_model_is_reached),
         cmocka_unit_test(every_creation_order_on_an_empty_a100_is_placed),

@@ -2,6 +2,7 @@
 #include "lib/queued_server.h"
 
 #include "core/sched/extension/time_extension.h"
+#include "core/sched/services/kept_places.h"
 
 #define TASK_US (12 * CLOCK_HOUR)
 #define TEST_US (10 * CLOCK_MINUTE)
@@ -146,6 +147,24 @@ static void a_leased_gpu_is_not_the_one_that_is_left(void **state)
     assert_starts(3);
 }
 
+static void the_kept_place_of_a_service_is_not_the_gpu_that_is_left(void **state)
+{
+    (void)state;
+    begin_with_colleague(4);
+    struct sched_job replica = job_of(10, COLLEAGUE, 0, ask_gpus(1));
+    text_fit(replica.service, sizeof replica.service, "chat");
+    replica.replica = 1;
+    AUTO(placement) struct placement place = { .items = NULL };
+    AUTO(plan) struct plan plan = { .steps = NULL };
+    assert_int_equal(place_request(&inv, &replica.request, NULL, &place, &plan, NULL), PLACE_NOW);
+    const struct kept_place kept = { .number = 1, .placement = &place };
+    assert_true(sched_keep_places(queue, &inv, &replica, &kept, 1, now));
+    sweep(1, 3, ask_gpus(1));
+    assert_starts(1, 2);
+    submit(4, COLLEAGUE, TEST_US, ask_gpus(1));
+    assert_starts(4);
+}
+
 static void a_promised_start_is_kept(void **state)
 {
     (void)state;
@@ -218,6 +237,7 @@ int main(void)
         TEST(jobs_with_several_gpus_are_not_delayed),
         TEST(the_gpu_that_is_left_is_also_the_spare),
         TEST(a_leased_gpu_is_not_the_one_that_is_left),
+        TEST(the_kept_place_of_a_service_is_not_the_gpu_that_is_left),
         TEST(a_promised_start_is_kept),
         TEST(reservations_do_not_add_up_to_all_gpus),
         TEST(slices_on_all_gpus_drain_one),
