@@ -256,6 +256,19 @@ void machine_profile_name(const struct machine *m, const char *name, char ret_na
     sim_profile_name(renames, count, name, ret_name);
 }
 
+void machine_ci_profile_name(const struct machine *m, const char *name, char ret_name[64])
+{
+    machine_profile_name(m, name, ret_name);
+    char *suffix = strchr(ret_name, '+');
+    if (machine_is_faithful(m) && suffix && text_same(suffix, "+me"))
+        *suffix = '\0';
+}
+
+bool machine_is_faithful(const struct machine *m)
+{
+    return machine_host(m).mig_traits & SIM_FAITHFUL;
+}
+
 void machine_library_version(const struct machine *m, char ret_version[40])
 {
     read_slot(m, offsetof(struct sim_state, installed.version), 40, ret_version);

@@ -180,16 +180,6 @@ static bool ci_span_is_free(const struct sim_gi *g, struct sim_span span)
     return true;
 }
 
-uint32_t mig_ci_remaining(const struct sim_profile *p, const struct sim_gi *g,
-                          const struct sim_ci_profile *cp)
-{
-    struct sim_span spans[SIM_CI_MAX];
-    uint32_t n = mig_ci_placements(p, cp, spans), free_ones = 0;
-    for (uint32_t i = 0; i < n; i++)
-        free_ones += ci_span_is_free(g, spans[i]);
-    return free_ones;
-}
-
 /* -EINVAL: `start` is not a valid placement; -ENOSPC: it is occupied. */
 static int choose_ci_span(const struct sim_profile *p, const struct sim_gi *g,
                           const struct sim_ci_profile *cp, uint32_t start,

@@ -47,8 +47,6 @@ int mig_gi_destroy(struct sim_state *st, uint32_t gpu, uint32_t gi, bool busy);
 /* The placements of `cp` in an empty GPU instance of `p`. Returns their number. */
 uint32_t mig_ci_placements(const struct sim_profile *p, const struct sim_ci_profile *cp,
                            struct sim_span ret_spans[SIM_CI_MAX]);
-uint32_t mig_ci_remaining(const struct sim_profile *p, const struct sim_gi *g,
-                          const struct sim_ci_profile *cp);
 
 /* As for GPU instances. The lowest free ID is used and, by default, the lowest free start. */
 int mig_ci_create(struct sim_state *st, const struct sim_gpu_model *gpu_models, uint32_t gpu,

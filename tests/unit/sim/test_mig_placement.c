@@ -195,15 +195,13 @@ static void compute_instances_share_their_gpu_instance(void **state)
     (void)state;
     struct bench *b = bench(sim_a100());
     uint32_t gi = created(b, 0, MIG_ANYWHERE), ci;
-    const struct sim_profile *p = sim_gpu_model_profile(b->gpu_models, 0);
     const struct sim_gi *g = &b->st.gpus[0].gi[gi];
-    assert_int_equal(mig_ci_remaining(p, g, sim_ci_profile(p, 0)), 7);
     assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 3, MIG_ANYWHERE, &ci), 0);
     assert_int_equal(ci, 0);
     assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 2, MIG_ANYWHERE, &ci), 0);
     assert_int_equal(ci, 1);
     assert_int_equal(g->ci[1].span.start, 4);
-    assert_int_equal(mig_ci_remaining(p, g, sim_ci_profile(p, 0)), 0);
+    assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 0, MIG_ANYWHERE, &ci), -ENOSPC);
     assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 0, 4, &ci), -ENOSPC);
     assert_int_equal(mig_ci_create(&b->st, b->gpu_models, 0, gi, 0, 7, &ci), -EINVAL);
     assert_string_equal(mig_device_profile(b->gpu_models, &b->st.gpus[0], gi, 1), "3c.7g.80gb");

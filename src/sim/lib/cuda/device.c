@@ -192,7 +192,9 @@ static CUresult enumerate(const struct sim_state *st)
     if (sim_root_may_open(root, "dev/nvidia-uvm") < 0 || !uvm_works(root))
         return CUDA_ERROR_UNKNOWN;
     auto_free struct visible_gpu *gpus = mem_new(SIM_GPUS_MAX * sizeof *gpus);
-    struct visible_machine world = { .branch = sim_branch(st), .gpus = gpus };
+    struct visible_machine world = { .branch = sim_branch(st),
+                                     .faithful = st->host.mig_traits & SIM_FAITHFUL,
+                                     .gpus = gpus };
     struct visible_device found[VISIBLE_MAX];
     list_gpus(st, root, &world);
     size_t count =
@@ -328,7 +330,7 @@ CUDA(cuDeviceGetName, char *ret_name, int len, CUdevice device)
                               : mig_device_profile(d->gpu_model, &d->gpu, d->place.gi, d->place.ci);
     char renamed[64] = "";
     if (profile)
-        machine_profile_name(library_machine(), profile, renamed);
+        machine_ci_profile_name(library_machine(), profile, renamed);
     (void)snprintf(ret_name, (size_t)len, "%s%s%s", d->gpu_model->name, profile ? " MIG " : "",
                    renamed); /* CUDA also truncates */
     return CUDA_SUCCESS;

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #define BRANCH_MULTI_MIG 570 /* first driver that gives a process more than one MIG device */
+#define BRANCH_MIG_LAST 550  /* first driver that numbers GPUs in MIG mode last in every order */
 #define ENTRY_MAX 127
 
 struct found {
@@ -20,6 +21,31 @@ static int fastest_first(const void *a, const void *b)
     if (x->speed != y->speed)
         return x->speed > y->speed ? -1 : 1;
     return x->ordinal < y->ordinal ? -1 : 1;
+}
+
+/* Moves the GPUs in MIG mode that have, or that lack, MIG devices to the end, in their order. */
+static void move_last(struct visible_machine *w, bool with_devices)
+{
+    for (uint32_t seen = 0, i = 0; seen < w->gpu_count; seen++) {
+        struct visible_gpu c = w->gpus[i];
+        if (!c.mig || (c.part_count > 0) != with_devices) {
+            i++;
+            continue;
+        }
+        memmove(&w->gpus[i], &w->gpus[i + 1], (w->gpu_count - i - 1) * sizeof c);
+        w->gpus[w->gpu_count - 1] = c;
+    }
+}
+
+static void sort_gpus(struct visible_machine *w, const char *order)
+{
+    bool by_speed = !order || strcmp(order, "PCI_BUS_ID") != 0;
+    if (by_speed)
+        qsort(w->gpus, w->gpu_count, sizeof *w->gpus, fastest_first);
+    if (w->faithful && (by_speed || w->branch >= BRANCH_MIG_LAST))
+        move_last(w, true);
+    if (w->faithful && w->branch >= BRANCH_MIG_LAST)
+        move_last(w, false); /* an ordinal that selects one of them is invalid */
 }
 
 static void add(struct found *f, const struct visible_gpu *c, const struct visible_mig_device *p)
@@ -203,8 +229,7 @@ size_t visible_devices(struct visible_machine *w, const char *list, const char *
                        struct visible_device ret[VISIBLE_MAX])
 {
     struct found f = { .count = 0 };
-    if (!order || strcmp(order, "PCI_BUS_ID") != 0)
-        qsort(w->gpus, w->gpu_count, sizeof *w->gpus, fastest_first);
+    sort_gpus(w, order);
     if (list)
         add_list(&f, w, list);
     else

@@ -151,10 +151,9 @@ void core_profile_name(const char *name, char *ret, size_t size)
 
 void core_ci_profile_name(const struct view *v, const char *name, char *ret, size_t size)
 {
-    core_profile_name(name, ret, size);
-    char *suffix = strchr(ret, '+');
-    if (v->faithful && suffix && text_same(suffix, "+me"))
-        memset(suffix, 0, strlen(suffix));
+    char renamed[64];
+    machine_ci_profile_name(v->machine, name, renamed);
+    (void)snprintf(ret, size, "MIG %s", renamed); /* fits */
 }
 
 /* ---- handles ---- */
@@ -300,7 +299,7 @@ static nvmlReturn_t make_view(const struct handle_fields *h, struct view *ret)
     *ret =
         (struct view){ .machine = m,
                        .ordinal = h->gpu,
-                       .faithful = machine_host(m).mig_traits & SIM_FAITHFUL,
+                       .faithful = machine_is_faithful(m),
                        .is_mig = h->kind == KIND_MIG,
                        .gi = h->kind == KIND_GPU ? SIM_NO_INSTANCE : h->gi,
                        .ci = h->kind == KIND_GPU || h->kind == KIND_GI ? SIM_NO_INSTANCE : h->ci };

@@ -6,15 +6,11 @@ static const struct {
     const char *function;
     nvmlReturn_t code;
 } refusals[] = {
-    { "nvmlDeviceGetAccountingMode", NVML_ERROR_NOT_SUPPORTED },
     { "nvmlDeviceGetApplicationsClock", NVML_ERROR_INVALID_ARGUMENT },
     { "nvmlDeviceGetArchitecture", NVML_ERROR_INVALID_ARGUMENT },
     { "nvmlDeviceGetBrand", NVML_ERROR_INVALID_ARGUMENT },
-    { "nvmlDeviceGetC2cModeInfoV", NVML_ERROR_NOT_SUPPORTED },
     { "nvmlDeviceGetComputeMode", NVML_ERROR_INVALID_ARGUMENT },
     { "nvmlDeviceGetCudaComputeCapability", NVML_ERROR_INVALID_ARGUMENT },
-    { "nvmlDeviceGetCurrentClocksEventReasons", NVML_ERROR_NOT_SUPPORTED },
-    { "nvmlDeviceGetCurrentClocksThrottleReasons", NVML_ERROR_NOT_SUPPORTED },
     { "nvmlDeviceGetDecoderUtilization", NVML_ERROR_INVALID_ARGUMENT },
     { "nvmlDeviceGetDisplayActive", NVML_ERROR_NOT_SUPPORTED },
     { "nvmlDeviceGetDisplayMode", NVML_ERROR_NOT_SUPPORTED },
@@ -34,19 +30,17 @@ static const struct {
     { "nvmlDeviceGetPciInfo_v3", NVML_ERROR_INVALID_ARGUMENT },
     { "nvmlDeviceGetPerformanceState", NVML_ERROR_INVALID_ARGUMENT },
     { "nvmlDeviceGetPersistenceMode", NVML_ERROR_INVALID_ARGUMENT },
-    { "nvmlDeviceGetPowerManagementLimitConstraints", NVML_ERROR_NOT_SUPPORTED },
     { "nvmlDeviceGetRetiredPagesPendingStatus", NVML_ERROR_INVALID_ARGUMENT },
     { "nvmlDeviceGetSerial", NVML_ERROR_INVALID_ARGUMENT },
     { "nvmlDeviceGetSupportedEventTypes", NVML_ERROR_INVALID_ARGUMENT },
     { "nvmlDeviceGetTemperature", NVML_ERROR_INVALID_ARGUMENT },
-    { "nvmlDeviceGetTotalEnergyConsumption", NVML_ERROR_NOT_SUPPORTED },
     { "nvmlDeviceGetVirtualizationMode", NVML_ERROR_INVALID_ARGUMENT },
 };
 
 nvmlReturn_t mig_handle_refusal(const struct entry_call *call)
 {
     const struct machine *m = handle_is_mig_device(call->args[0]) ? core_machine() : NULL;
-    if (!m || !(machine_host(m).mig_traits & SIM_FAITHFUL))
+    if (!m || !machine_is_faithful(m))
         return NVML_SUCCESS;
     for (size_t i = 0; i < ARRAY_LEN(refusals); i++)
         if (text_same(refusals[i].function, call->function))

@@ -12,6 +12,7 @@
 /* gpu0: slow, whole. gpu1: fast, with slices (1,0), (1,1) and (5,0). gpu2: MIG on, no slices. */
 static struct visible_gpu gpus[3];
 static struct visible_machine world;
+static bool faithful;
 
 static void build(uint32_t branch)
 {
@@ -32,7 +33,9 @@ static void build(uint32_t branch)
         p->ci = parts[i].ci;
         (void)snprintf(p->uuid, sizeof p->uuid, "MIG-%u%u99", p->gi, p->ci);
     }
-    world = (struct visible_machine){ .branch = branch, .gpu_count = 3, .gpus = gpus };
+    world = (struct visible_machine){
+        .branch = branch, .faithful = faithful, .gpu_count = 3, .gpus = gpus
+    };
 }
 
 /* The visible devices as "0 1/5/0": whole GPUs by ordinal, slices as gpu/gi/ci. */
@@ -119,12 +122,26 @@ static void the_list_ends_at_its_first_invalid_entry(void **state)
     assert_string_equal(see(570, endless, NULL), "");
 }
 
+static void the_real_library_numbers_gpus_with_slices_last(void **state)
+{
+    (void)state;
+    faithful = true;
+    assert_string_equal(see(550, "0", NULL), "0");
+    assert_string_equal(see(550, "1", NULL), "1/1/0");
+    assert_string_equal(see(550, "2", NULL), "");
+    assert_string_equal(see(535, "2", NULL), "1/1/0");
+    assert_string_equal(see(535, "1", "PCI_BUS_ID"), "1/1/0");
+    faithful = false;
+    assert_string_equal(see(550, "0", NULL), "1/1/0");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_one_slice_is_visible_before_570),
         cmocka_unit_test(one_of_each_instance_from_570_on),
         cmocka_unit_test(ordinals_follow_the_device_order),
+        cmocka_unit_test(the_real_library_numbers_gpus_with_slices_last),
         cmocka_unit_test(prefixes_must_be_unique),
         cmocka_unit_test(the_old_form_names_instance_ids),
         cmocka_unit_test(the_list_ends_at_its_first_invalid_entry),
