@@ -6,6 +6,10 @@ shared_module('wall_clock', '../lib/wall_clock.c', dependencies: dl_dep)
 shared_module('old_bpf', '../peers/old_bpf.c', dependencies: dl_dep, c_args: '-fno-sanitize=all',
   link_args: '-fno-sanitize=all', override_options: ['b_sanitize=none'])
 shared_module('directory', '../lib/directory.c', dependencies: dl_dep)
+# It stays loaded, so that what it remembers outlasts a session.
+shared_module('odd_nvml', '../lib/odd_nvml.c', include_directories: src_inc, dependencies: dl_dep,
+  link_depends: nvidia_ml, gnu_symbol_visibility: 'default',
+  link_args: ['-Wl,-z,nodelete,--push-state,--no-as-needed', nvidia_ml.full_path(), '-Wl,--pop-state'])
 shared_module('nfs_home', 'admin/nfs_home.c')
 shared_module('leaks', '../soak/leaks.c', dependencies: dl_dep)
 if kubernetes_found

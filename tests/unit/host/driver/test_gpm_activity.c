@@ -247,6 +247,28 @@ static void whole_gpus_are_sampled_on_request(void **state)
     assert_int_equal(n, 200000);
 }
 
+static void slices_that_have_values_are_sampled_in_turn(void **state)
+{
+    struct slice three[] = { { .gi = 3, .full = true, .uuid = "MIG-1" },
+                             { .gi = 3, .full = true, .uuid = "MIG-2" },
+                             { .gi = 3, .full = true, .uuid = "MIG-3" } };
+    (void)state;
+    gpu.slices = three;
+    gpu.slice_count = 3;
+    gpm.load = 10;
+    look_at(10);
+    look_at(12);
+    assert_int_equal(gpm.taken, 6);
+    gpm.load = 70;
+    for (int poll = 0; poll < 3; poll++) {
+        look_at(14 + 2 * poll);
+        assert_int_equal(gpm.taken, 7 + poll);
+        for (int i = 0; i < 3; i++)
+            assert_int_equal(three[i].load_percent, i <= poll ? 70 : 10);
+    }
+    assert_int_equal(three[2].load_since_boot_us, 12 * CLOCK_SECOND);
+}
+
 #define WITH_LIBRARY(f) cmocka_unit_test_setup_teardown(f, begin, end)
 
 int main(void)
@@ -262,6 +284,7 @@ int main(void)
         WITH_LIBRARY(a_gpu_that_rejects_sampling_is_not_retried),
         WITH_LIBRARY(a_failed_or_nan_metric_is_unknown),
         WITH_LIBRARY(further_metrics_are_read_for_monitoring),
+        WITH_LIBRARY(slices_that_have_values_are_sampled_in_turn),
         WITH_LIBRARY(whole_gpus_are_sampled_on_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

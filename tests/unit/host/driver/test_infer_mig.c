@@ -51,11 +51,45 @@ static void placements_do_not_overlap(void **state)
     assert_false(infer_placements(&c));
 }
 
+static void the_engines_tell_a_suffix_that_the_name_lacks(void **state)
+{
+    struct gpu_model b = a100;
+    nvmlDeviceAttributes_t a = { .gpuInstanceSliceCount = 1, .memorySizeMB = 10240 };
+    struct slice s;
+    (void)state;
+    b.profiles[b.profile_count++] = (struct profile){
+        .id = 20, .name = "1g.10gb+me", .slices = 1, .units = 1, .mem_bytes = 10 * GIB, .ofas = 1
+    };
+    assert_true(infer_profile(&b, "NVIDIA A100 MIG 1g.10gb", &a, &s));
+    assert_int_equal(s.profile_id, 19);
+    a.sharedOfaCount = 1;
+    assert_true(infer_profile(&b, "NVIDIA A100 MIG 1g.10gb", &a, &s));
+    assert_int_equal(s.profile_id, 20);
+}
+
+/* A B200's smallest profile has less than an eighth of the largest one's memory. */
+static void memory_gives_the_units_of_an_unknown_model(void **state)
+{
+    struct gpu_model b = { .profile_count = 3,
+                           .profiles = { { .mem_bytes = 20 * GIB },
+                                         { .mem_bytes = 89 * GIB },
+                                         { .mem_bytes = 178 * GIB } } };
+    (void)state;
+    infer_geometry(&b);
+    assert_int_equal(b.profiles[0].units, 1);
+    assert_int_equal(b.profiles[1].units, 4);
+    assert_int_equal(b.profiles[1].start_count, 2);
+    assert_int_equal(b.profiles[1].starts[1], 4);
+    assert_int_equal(b.profiles[2].units, 8);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_name_or_else_the_size_identifies_the_profile),
         cmocka_unit_test(placements_do_not_overlap),
+        cmocka_unit_test(the_engines_tell_a_suffix_that_the_name_lacks),
+        cmocka_unit_test(memory_gives_the_units_of_an_unknown_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
