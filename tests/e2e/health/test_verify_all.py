@@ -11,6 +11,7 @@ import pytest
 
 import bare_python
 import harness
+import odd_nvml
 from host import has, require
 
 pytest.register_assert_rewrite("reference_server")
@@ -62,6 +63,7 @@ def test_a_new_host_is_tested_restored_and_recorded(box):
     assert having("proved", checks) >= set(checks) - {"vgpu", "shim"} - NEED_ISOLATION
     assert checks["shim"]["result"] == "not proved" and "NVIDIA's runtime" in checks["shim"]["seen"]
     assert checks["kernel"]["parts"] == ["gpu0", "gpu1"]
+    assert checks["index"]["parts"] == ["gpu1 (beside gpu0 in MIG mode)"]
     assert sorted(checks["slice"]["parts"]) == [f"gpu0/1g.6gb@{start}" for start in range(4)]
     assert "verify" not in box.divvy.run("history", "--csv").stdout
     path = box.folder / "divvy-verify-2.tar"
@@ -100,16 +102,41 @@ def test_no_gpu_is_taken_while_a_job_waits(box):
     pytest.param("a30:2", "wrong-results", {"kernel", "slice", "pair", "shim", "mps"}, "thread 131072 computed",
                  marks=pytest.mark.slow),
     ("t4", "no-mps", {"mps"}, "MPS"),
-    pytest.param("a30", "stale-mig", {"session"}, "does not see a slice that another process created",
+    pytest.param("a30", "stale-mig no-events", {"session"}, "does not see a slice that another process created",
                  marks=pytest.mark.slow),
     ("a30", "destroy-lies", {"restored"}, "gpu0 was not restored"),
 ])
 def test_a_defect_fails_its_checks(box, gpus, fault, broken, seen):
     serve(box, gpus)
-    box.machine.sim("fault", "gpu0", fault)
+    box.machine.sim("fault", "gpu0", *fault.split())
     status, checks = verify_all(box, restores="restored" not in broken)
     assert (status, having("broken", checks)) == (16, broken)
     assert all(seen in checks[name]["seen"] for name in broken), checks
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("quirk, check, seen", [
+    ("old-gi", "session", "still lists a slice that another process replaced"),
+    ("old-ci", "session", "still lists a compute instance that another process replaced"),
+    ("nameless", "names", "gpu0: the driver names profile 19 (1g, 9.8 GiB) ''"),
+    ("misnamed", "names", "'1g.0gb'"),
+])
+def test_a_library_that_misleads_divvy_fails_its_check(box, quirk, check, seen):
+    box.machine.up("h100-80gb-sxm")
+    odd_nvml.install(box, quirk)
+    box.divvy.configure("cards: {default: {pool: queue, mode: auto}}\n")
+    box.divvy.start()
+    status, checks = verify_all(box)
+    assert (status, having("broken", checks)) == (16, {check}) and seen in checks[check]["seen"], checks
+
+
+@pytest.mark.slow
+def test_an_index_that_selects_another_gpu_fails_its_check(box):
+    require("device filter", "device nodes")
+    serve(box, "t4:2")
+    box.machine.sim("fault", "gpu0", "open-to-all")
+    index = verify_all(box)[1]["index"]
+    assert index["result"] == "broken" and "a job on gpu1 does not see it" in index["seen"]
 
 
 @pytest.mark.slow
@@ -266,7 +293,7 @@ def test_other_options_are_refused_before_any_change(divvy, box):
 @pytest.mark.parametrize("name, inapplicable, inconclusive", [
     ("hgx", set(), set()),
     ("lab", set(), set()),
-    ("rented", {"pair"}, {"neighbour", "slice", "session"}),
+    ("rented", {"pair", "index"}, {"neighbour", "slice", "session", "names"}),
     ("unified", set(), set()),
 ])
 def test_on_a_reference_server_right_after_setup(box, name, inapplicable, inconclusive):

@@ -199,10 +199,11 @@ static int test_gpu(struct run *r, const struct inventory_gpu *planned, struct e
     return is_fatal(code) ? code : 0;
 }
 
-static void test_pair(struct run *r)
+/* `f` gets the reason if two GPUs cannot be borrowed. */
+static void test_on_pair(struct run *r, struct verify_finding *f)
 {
     AUTO(inventory) struct inventory now = { .gpus = NULL };
-    struct verify_finding *f = &r->report.findings[VERIFY_PAIR];
+    struct verify_finding *all = r->report.findings;
     const struct inventory_gpu *gpus[2] = { NULL };
     struct verify_loan loans[2];
     struct err e = ERR_INIT;
@@ -226,14 +227,22 @@ static void test_pair(struct run *r)
         if (code == 0)
             code = take(r, &loans[i], &e);
     }
-    if (code == 0)
-        verify_features_pair(&r->v, loans, gpus, f);
-    else
+    if (code < 0)
         verify_finding_record(f, VERIFY_NOT_PROVED, e.text);
+    else if (verify_features_pair(&r->v, loans, gpus, &all[VERIFY_PAIR]) && !interrupt_sleep(0))
+        verify_features_index(&r->v, loans, gpus, &all[VERIFY_INDEX]);
     for (size_t i = 0; i < 2; i++) {
         give_back(r, &loans[i]);
         verify_loan_done(&loans[i]);
     }
+}
+
+static void test_pair(struct run *r)
+{
+    AUTO(verify_finding) struct verify_finding untested = { .result = VERIFY_NOT_PROVED };
+    test_on_pair(r, &untested);
+    verify_finding_merge(&r->report.findings[VERIFY_PAIR], &untested);
+    verify_finding_merge(&r->report.findings[VERIFY_INDEX], &untested);
 }
 
 /* ---- the whole run ---- */

@@ -1,5 +1,6 @@
 #include "cmd/divvy/verify/verify_checks.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/strv.h"
@@ -10,6 +11,8 @@
 /* The driver and the CUDA context may use the larger of these. */
 #define OVERHEAD_PERCENT 15
 #define CONTEXT_BYTES (UINT64_C(512) << 20)
+
+#define NAME_RATIO_MAX 1.5 /* between the memory in a profile's name and its usable memory */
 
 /* ---- names ---- */
 
@@ -28,7 +31,9 @@ static const struct verify_check_info check_infos[VERIFY_ROW_COUNT] = {
     [VERIFY_TORCH] = { "torch", "PyTorch computes in a share", "docs/user/shared-gpus.md" },
     [VERIFY_TORCH_SHIM] = { "torch-shim", "the shim limits PyTorch", "docs/admin/sharing.md" },
     [VERIFY_MPS] = { "mps", "computes under MPS", "docs/admin/sharing.md" },
+    [VERIFY_INDEX] = { "index", "finds its GPU by index", "docs/reference/hardware.md" },
     [VERIFY_SESSION] = { "session", "NVML sees others' MIG changes", "docs/reference/hardware.md" },
+    [VERIFY_NAMES] = { "names", "MIG profiles have true names", "docs/reference/hardware.md" },
     [VERIFY_VGPU] = { "vgpu", "vGPU types are listed", "docs/admin/vgpu.md" },
     [VERIFY_RESTORED] = { "restored", "the GPUs are as before", "docs/reference/hardware.md" },
 };
@@ -433,6 +438,52 @@ void verify_check_pair(const struct verify_allocation *g, json_t *report, struct
         verify_finding_record(f, VERIFY_PROVED, g->address);
     else
         verify_finding_merge(f, &isolation);
+}
+
+void verify_check_index(const struct verify_allocation *g, json_t *report, struct verify_finding *f)
+{
+    struct err e = ERR_INIT;
+    struct report r = { .library = true };
+    if (read_report(report, &r, &e) < 0)
+        verify_finding_recordf(f, VERIFY_NOT_PROVED, "%s: %s", g->address, e.text);
+    else if (!r.library)
+        verify_finding_recordf(f, VERIFY_NOT_PROVED, "%s: CUDA cannot be used here", g->address);
+    else
+        check_visible_devices(g, &r, f);
+}
+
+/* ---- profile names ---- */
+
+/* "3g.40gb" has three compute slices, and is named after its part of the GPU's nominal memory. */
+static bool name_fits(const struct profile *p)
+{
+    auto_free char *prefix = text_fmt("%ug.", p->slices);
+    if (!text_starts(p->name, prefix))
+        return false;
+    char *unit;
+    double named_bytes = (double)strtoul(p->name + strlen(prefix), &unit, 10) * (1 << 30);
+    double ratio = named_bytes / (double)p->mem_bytes;
+    return text_starts(unit, "gb") && ratio < NAME_RATIO_MAX && ratio > 1 / NAME_RATIO_MAX;
+}
+
+void verify_check_names(const struct gpu *c, struct verify_finding *f)
+{
+    const struct gpu_model *b = &c->gpu_model;
+    for (const struct profile *p = b->profiles; p < b->profiles + b->profile_count; p++) {
+        if (name_fits(p) && gpu_model_profile_by_name(b, p->name) == p)
+            continue;
+        AUTO(text) struct text size = TEXT_INIT;
+        text_add_size(&size, p->mem_bytes);
+        verify_finding_recordf(
+            f, VERIFY_BROKEN, "gpu%u: the driver names profile %u (%ug, %s) '%s'%s", c->ordinal,
+            p->id, p->slices, size.buf, p->name, name_fits(p) ? ", like another" : "");
+        return;
+    }
+    if (b->profile_count)
+        verify_finding_recordf(f, VERIFY_PROVED, "gpu%u", c->ordinal);
+    else
+        verify_finding_recordf(f, VERIFY_NOT_PROVED, "gpu%u: the driver lists no MIG profile",
+                               c->ordinal);
 }
 
 /* ---- the competing job ---- */

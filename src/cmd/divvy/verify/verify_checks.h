@@ -37,7 +37,9 @@ enum verify_check {
     VERIFY_TORCH, /* verify_torch.h */
     VERIFY_TORCH_SHIM,
     VERIFY_MPS,      /* a job computes as a client of an MPS server */
+    VERIFY_INDEX,    /* a job with --bind index sees its own GPU, beside one in MIG mode */
     VERIFY_SESSION,  /* verify_session.h */
+    VERIFY_NAMES,    /* each MIG profile has its own name, which fits its size */
     VERIFY_VGPU,     /* the vGPU manager lists its types */
     VERIFY_RESTORED, /* verify_loan.h */
     VERIFY_ROW_COUNT,
@@ -124,6 +126,13 @@ void verify_check_mps(uint32_t gpu, json_t *report, struct verify_finding *f);
 
 /* VERIFY_PAIR from the report of a job with two GPUs. `g` needs no UUIDs and sizes. */
 void verify_check_pair(const struct verify_allocation *g, json_t *report, struct verify_finding *f);
+
+/* VERIFY_INDEX from the report of a job on a whole GPU. `g` needs only its address and UUIDs. */
+void verify_check_index(const struct verify_allocation *g, json_t *report,
+                        struct verify_finding *f);
+
+/* VERIFY_NAMES for a GPU in MIG mode. */
+void verify_check_names(const struct gpu *c, struct verify_finding *f);
 
 /*
  * Input of VERIFY_EXCLUSIVE: the outcome of a job that requested the resources of `held`. It either

@@ -1,12 +1,14 @@
 #include "cmd/divvy/verify/verify_features.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include "client/command/interrupt.h"
 #include "cmd/divvy/verify/verify_driver_limit.h"
 #include "cmd/divvy/verify/verify_return_to_service.h"
 #include "cmd/divvy/verify/verify_run.h"
 #include "cmd/divvy/verify/verify_session.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "cmd/divvy/verify/verify_shim.h"
 #include "cmd/divvy/verify/verify_torch.h"
@@ -167,15 +169,18 @@ static void test_shared(struct verify_client *v, struct verify_loan *l, const st
 
 /* In pool off, divvyd does not report the test's slice as one that another program made. */
 static int test_session(const struct session *s, struct verify_loan *l, struct verify_finding *f,
-                        struct err *e)
+                        struct verify_finding *names, struct err *e)
 {
     AUTO(inventory) struct inventory now = { .gpus = NULL };
     if (verify_loan_set(l, "off", NULL, e) < 0) {
         note(f, VERIFY_NOT_PROVED, l->gpu, e->text);
+        note(names, VERIFY_NOT_PROVED, l->gpu, e->text);
         return 0;
     }
     int r = client_refresh_inventory(l->client, &now, e);
     const struct inventory_gpu *c = inventory_gpu_by_uuid(&now, l->uuid);
+    if (c)
+        verify_check_names(&c->gpu, names);
     if (c && c->gpu.gpu_model.profile_count)
         verify_session(s, &now, c, f);
     else
@@ -183,20 +188,31 @@ static int test_session(const struct session *s, struct verify_loan *l, struct v
     return r < 0 ? r : verify_loan_take(l, e);
 }
 
+static const enum verify_check mig_checks[] = { VERIFY_SLICE, VERIFY_SESSION, VERIFY_NAMES };
+
+static void note_mig_untested(struct verify_finding *all, uint32_t gpu, const char *why)
+{
+    for (size_t i = 0; i < ARRAY_LEN(mig_checks); i++)
+        note(&all[mig_checks[i]], VERIFY_NOT_PROVED, gpu, why);
+}
+
 static void test_partitioned(struct verify_client *v, struct verify_loan *l,
                              struct verify_finding *all)
 {
     AUTO(verify_finding) struct verify_finding session = { .result = VERIFY_NOT_PROVED };
+    AUTO(verify_finding) struct verify_finding names = { .result = VERIFY_NOT_PROVED };
     struct err e = ERR_INIT;
     if (verify_loan_set_mig(l, true, &e) < 0) {
-        note(&all[VERIFY_SLICE], VERIFY_NOT_PROVED, l->gpu, e.text);
-        note(&all[VERIFY_SESSION], VERIFY_NOT_PROVED, l->gpu, e.text);
+        note_mig_untested(all, l->gpu, e.text);
         return;
     }
-    int r = test_session(v->session, l, &session, &e);
+    int r = test_session(v->session, l, &session, &names, &e);
+    verify_finding_merge(&all[VERIFY_NAMES], &names);
     verify_finding_merge(&all[VERIFY_SESSION], &session);
     if (r == 0 && session.result == VERIFY_BROKEN)
         r = err_set(&e, -ESTALE, "divvyd would not see its slices");
+    if (r == 0 && names.result == VERIFY_BROKEN)
+        r = err_set(&e, -ENOTSUP, "jobs could not name its slices");
     if (r < 0)
         note(&all[VERIFY_SLICE], VERIFY_NOT_PROVED, l->gpu, e.text);
     if (r < 0 || interrupt_sleep(0))
@@ -227,11 +243,10 @@ bool verify_features_gpu(struct verify_client *v, struct verify_loan *l,
         note(&all[VERIFY_MPS], VERIFY_NOT_PROVED, l->gpu, e.text);
     }
     if (!c->gpu.mig_capable) {
-        note_inapplicable(&all[VERIFY_SLICE], l->gpu, "it has no MIG");
-        note_inapplicable(&all[VERIFY_SESSION], l->gpu, "it has no MIG");
+        for (size_t i = 0; i < ARRAY_LEN(mig_checks); i++)
+            note_inapplicable(&all[mig_checks[i]], l->gpu, "it has no MIG");
     } else if (v->keeps_mode && !c->gpu.mig_now) {
-        note(&all[VERIFY_SLICE], VERIFY_NOT_PROVED, l->gpu, "you chose not to enable MIG");
-        note(&all[VERIFY_SESSION], VERIFY_NOT_PROVED, l->gpu, "you chose not to enable MIG");
+        note_mig_untested(all, l->gpu, "you chose not to enable MIG");
     } else if (!interrupt_sleep(0)) {
         test_partitioned(v, l, all);
     }
@@ -260,7 +275,7 @@ static void check_pair(const struct inventory_gpu *gpus[2], const struct verify_
     verify_check_pair(&given, j->report, f);
 }
 
-void verify_features_pair(struct verify_client *v, struct verify_loan loans[2],
+bool verify_features_pair(struct verify_client *v, struct verify_loan loans[2],
                           const struct inventory_gpu *gpus[2], struct verify_finding *f)
 {
     AUTO(verify_job) struct verify_job j = VERIFY_JOB_INIT;
@@ -269,12 +284,39 @@ void verify_features_pair(struct verify_client *v, struct verify_loan loans[2],
     for (size_t i = 0; i < 2; i++) {
         if (make_whole(&loans[i], gpus[i], &e) < 0) {
             note(f, VERIFY_NOT_PROVED, loans[i].gpu, e.text);
-            return;
+            return false;
         }
     }
     v->second_gpu = loans[1].gpu;
     if (run_job(v, loans[0].gpu, &wish, &j, f))
         check_pair(gpus, &j, f);
+    return true;
+}
+
+/* Some drivers number the GPUs in MIG mode last, which moves every GPU after one of them. */
+void verify_features_index(struct verify_client *v, struct verify_loan loans[2],
+                           const struct inventory_gpu *gpus[2], struct verify_finding *f)
+{
+    AUTO(verify_job) struct verify_job j = VERIFY_JOB_INIT;
+    const struct request wish = { .kind = REQUEST_GPUS, .count = 1 };
+    struct err e = ERR_INIT;
+    size_t later = strcmp(gpus[1]->gpu.bus_id, gpus[0]->gpu.bus_id) > 0, earlier = !later;
+    const struct gpu *own = &gpus[later]->gpu, *other = &gpus[earlier]->gpu;
+    bool wants_mig = other->mig_capable && (!v->keeps_mode || other->mig_now);
+    bool has_mig = wants_mig && verify_loan_set_mig(&loans[earlier], true, &e) == 0;
+    auto_free char *address =
+        has_mig ? text_fmt("gpu%u (beside gpu%u in MIG mode)", own->ordinal, other->ordinal)
+                : text_fmt("gpu%u", own->ordinal);
+    const struct verify_allocation given = { .address = address,
+                                             .uuid = own->uuid,
+                                             .gpu_uuid = own->uuid };
+    v->binds_by_index = true;
+    if (run_job(v, own->ordinal, &wish, &j, f))
+        verify_check_index(&given, j.report, f);
+    v->binds_by_index = false;
+    if (other->mig_capable && !has_mig)
+        note(f, VERIFY_NOT_PROVED, other->ordinal,
+             wants_mig ? e.text : "you chose not to enable MIG");
 }
 
 /* ---- vGPU types ---- */

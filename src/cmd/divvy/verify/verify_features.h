@@ -19,9 +19,13 @@ bool verify_features_gpu(struct verify_client *v, struct verify_loan *l,
                          const struct inventory_gpu *c, bool lead,
                          struct verify_finding all[VERIFY_ROW_COUNT]);
 
-/* Runs one job on both GPUs. */
-void verify_features_pair(struct verify_client *v, struct verify_loan loans[2],
+/* Runs one job on both GPUs. Returns false if they cannot be made whole. */
+bool verify_features_pair(struct verify_client *v, struct verify_loan loans[2],
                           const struct inventory_gpu *gpus[2], struct verify_finding *f);
+
+/* Runs a job with --bind index on the later of both GPUs, with MIG on the earlier if it can. */
+void verify_features_index(struct verify_client *v, struct verify_loan loans[2],
+                           const struct inventory_gpu *gpus[2], struct verify_finding *f);
 
 /* Lists the vGPU types in the inventory. No I/O. */
 void verify_features_vgpu(const struct inventory *inv, struct verify_finding *f);

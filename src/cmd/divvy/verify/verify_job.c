@@ -18,6 +18,7 @@
 #define TIME_LIMIT "60s"                /* time limit of each job; they need a few seconds */
 #define DEADLINE_US (10 * CLOCK_MINUTE) /* deadline, so that an orphaned job leaves the queue */
 #define SOCKET_US (10 * CLOCK_SECOND)   /* how long to wait for the supervisor's socket */
+#define LITTLE_MEMORY "256M"            /* for a probe that does not test the memory */
 
 /* ---- the probe and the QOS ---- */
 
@@ -76,7 +77,7 @@ static void free_string(const char **text)
 static char *memory_to_take(const struct inventory *inv, const struct request *r)
 {
     if (r->count > 1 || r->mps || !verify_targets_may_fill(inv, r))
-        return "256M";
+        return LITTLE_MEMORY;
     return r->kind == REQUEST_BY_SIZE ? VERIFY_SHARE_PROBE_SIZE : "0";
 }
 
@@ -115,6 +116,8 @@ static int make_spec(const struct verify_client *v, const struct inventory *inv,
     ret->request = *r;
     ret->nice = JOB_NICE_MAX;
     ret->no_requeue = true;
+    if (v->binds_by_index)
+        ret->bind = BIND_INDEX;
     ret->deadline_wall_us = clock_now().wall_us + DEADLINE_US;
     return 0;
 }
@@ -156,7 +159,8 @@ int verify_job_submit(struct verify_client *v, const struct inventory *inv, cons
         candidates.gpus = only;
         candidates.gpu_count = 1;
     }
-    int code = make_spec(v, inv, r, memory_to_take(&candidates, r), &spec, e);
+    int code = make_spec(
+        v, inv, r, v->binds_by_index ? LITTLE_MEMORY : memory_to_take(&candidates, r), &spec, e);
     if (code < 0)
         return code;
     spec.qos = text_dup(v->qos);

@@ -26,6 +26,7 @@ struct verify_client {
     bool keeps_mode;     /* --all: the user has declined to enable MIG */
     bool has_torch;      /* --all: the user's Python has PyTorch */
     bool runs_torch;     /* the next job is that of verify_torch.h */
+    bool binds_by_index; /* the next job has --bind index */
     bool shim;           /* --shim: test the CUDA shim even if the site has it off */
 };
 

@@ -1,9 +1,10 @@
 /*
- * verify_session.h - tests whether a long NVML session sees the MIG changes of another process.
+ * verify_session.h - tests whether a watching process sees the MIG changes of another process.
  *
  * divvyd relies on it: one child changes slices, and another watches them. Here a child of the
- * same kind watches, while this process creates and destroys the smallest slice. divvyd takes no
- * part, because it could not undo a change that it does not see.
+ * same kind watches, while this process creates and destroys the smallest slice, and replaces a GPU
+ * instance and a compute instance by others with the same IDs. divvyd takes no part, because it
+ * could not undo a change that it does not see.
  */
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_SESSION_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_SESSION_H
