@@ -3412,6 +3412,7 @@ components:
         no_turn: {type: boolean, description: "The MIG mode can change only with a reboot. Until then, the GPU serves jobs in its current mode"}
         slices_fixed: {type: boolean, description: "Only the MIG devices can be listed. They cannot be changed, and their placements are inferred"}
         mem_unattributed: {type: boolean, description: "Memory can be in use without a listed process (NUMA GPU, container or WSL2)"}
+        switch_since_boot_us: {type: integer, description: "Present while another process changes the MIG mode or resets the GPU: when that began, in microseconds since the boot"}
         vgpu_guest: {type: boolean, description: Present inside a VM whose GPU is a vGPU}
         guest_license: {type: string, nullable: true, description: "With vgpu_guest: licensed or unlicensed"}
         mig_refused: {type: boolean, description: The driver denied or does not support the last MIG change}

@@ -37,6 +37,7 @@
 #include "daemon/recovery.h"
 #include "daemon/telemetry/load_history.h"
 #include "daemon/filter/filter.h"
+#include "daemon/gpus/switches.h"
 #include "daemon/gpus/worker_main.h"
 #include "daemon/health/health.h"
 #include "daemon/layouts/layouts.h"
@@ -598,11 +599,13 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
     return r;
 }
 
-static void daemon_close(struct daemon *d)
+static void daemon_close(struct daemon *d, bool exits)
 {
     filter_close(d);
     reload_close(d);
     driver_workers_close(gpus_driver_workers(d));
+    if (exits)
+        switches_wait_for_workers(d);
     sharing_close(d);
     mode_services_close(d);
     cdi_done(d);
@@ -659,7 +662,7 @@ static int serve(const struct arguments *a, struct reload *reload)
         log_line(LOG_ERROR, "%s", e.text);
     if (status == EXIT_SUCCESS)
         mig_restore_write_list(d);
-    daemon_close(d);
+    daemon_close(d, status != RELOAD_EXIT);
     free(d);
     return status < 0 ? EXIT_FAILURE : status;
 }

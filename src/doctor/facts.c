@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/parse/pci_address.h"
 #include "base/strv.h"
 #include "core/job/job.h"
 
@@ -59,6 +60,25 @@ bool facts_is_running(const struct facts *f, const char *comm)
 bool facts_installed(const struct facts *f, const char *tool)
 {
     return strv_has(f->tools, tool);
+}
+
+bool facts_is_switching(const struct facts *f, const char *bus_id)
+{
+    for (size_t i = 0; i < f->inv.gpu_count; i++)
+        if (pci_address_same(f->inv.gpus[i].gpu.bus_id, bus_id))
+            return f->inv.gpus[i].gpu.switch_since_boot_us != 0;
+    return false;
+}
+
+bool facts_is_unbound(const struct facts *f, const char *bus_id)
+{
+    const uint32_t without_display = 0x0302; /* a display adapter may be too old for the driver */
+    if (!f->module[0] || pci_address_in(f->bound, bus_id) || facts_is_switching(f, bus_id))
+        return false;
+    for (const struct pci_device *d = f->devices; d < f->devices + f->device_count; d++)
+        if (pci_address_same(d->bus_id, bus_id))
+            return d->pci_class == without_display && !d->driver[0];
+    return false;
 }
 
 size_t facts_count_pci_gpus(const struct facts *f, const char *driver)

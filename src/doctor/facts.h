@@ -160,6 +160,10 @@ bool strv_has(char *const *v, const char *word);
 bool facts_is_running(const struct facts *f, const char *comm);
 bool facts_installed(const struct facts *f, const char *tool);
 
+/* Is the GPU at this PCI address in a mode switch, during which it may be unbound? */
+bool facts_is_switching(const struct facts *f, const char *bus_id);
+/* Has it no driver, although NVIDIA's is loaded and no mode switch is under way? */
+bool facts_is_unbound(const struct facts *f, const char *bus_id);
 /* Counts the GPUs on the PCI bus that are bound to `driver`, or all of them if it is NULL. */
 size_t facts_count_pci_gpus(const struct facts *f, const char *driver);
 

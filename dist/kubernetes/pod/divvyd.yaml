@@ -18,6 +18,7 @@ spec:
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
       tolerations: [{"operator":"Exists"}]
+      terminationGracePeriodSeconds: 600 # divvyd uses it only to finish a MIG mode change
       hostPID: true # to identify the processes that use a GPU
       affinity:
         nodeAffinity:

@@ -161,8 +161,9 @@ struct gpu {
     uint32_t minor;               /* N of /dev/nvidiaN; UINT32_MAX: not reported */
     uint32_t ordinal; /* N of gpuN; fixed per UUID by the database, otherwise PCI order */
     enum gpu_health health;
-    char health_detail[160];    /* message that explains `health`; "" if GPU_OK */
-    struct gpu_model gpu_model; /* profile_count is 0 if the driver does not list profiles now */
+    char health_detail[160];      /* message that explains `health`; "" if GPU_OK */
+    int64_t switch_since_boot_us; /* unresponsive because of a mode switch since then; or 0 */
+    struct gpu_model gpu_model;   /* profile_count is 0 if the driver does not list profiles now */
     bool mig_capable;
     bool mig_now, mig_pending; /* MIG mode now, and after the next reset */
     enum mig_obstacle mig_obstacle;

@@ -28,6 +28,11 @@ bool mig_step_changes_mode(const struct mig_step *s)
     return s->kind == STEP_MIG_ON || s->kind == STEP_MIG_OFF;
 }
 
+bool mig_step_may_reset(const struct mig_step *s)
+{
+    return mig_step_changes_mode(s) || s->kind == STEP_MIG_STORE || s->kind == STEP_RESET;
+}
+
 /* Restores the current MIG mode if it changed, then the pending mode if that differed. */
 static size_t reverse_mode(const struct mig_step *s, bool only_stored,
                            struct mig_step ret[MIG_STEP_REVERSE_MAX])

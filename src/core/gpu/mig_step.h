@@ -67,6 +67,8 @@ size_t mig_step_reverse(const struct mig_step *s, bool only_stored,
 
 /* True for STEP_MIG_ON and STEP_MIG_OFF. */
 bool mig_step_changes_mode(const struct mig_step *s);
+/* A reset, or any write of the MIG mode: the driver may activate even a pending one at once. */
+bool mig_step_may_reset(const struct mig_step *s);
 
 /* Appends "create gpu0/2g.20gb@4", "turn MIG on for gpu0" and so on, for journals and logs. */
 void mig_step_add_text(struct text *t, const struct mig_step *s);

@@ -155,6 +155,7 @@ static const struct json_row gpu_rows[] = {
     { "health", GPU(health), JSON_TOLERANT, JSON_NAMED_BY(gpu_health_name, GPU_HIDDEN),
       .other = GPU_UNRESPONSIVE },
     { "trouble", GPU(health_detail), JSON_OR_NULL },
+    { "switch_since_boot_us", GPU(switch_since_boot_us), JSON_OMITTED },
     { "board", JSON_STRUCT_AT(struct gpu, gpu_model), JSON_REQUIRED, JSON_WITH(gpu_model) },
     { "mig_capable", GPU(mig_capable) },
     { "mig_now", GPU(mig_now) },

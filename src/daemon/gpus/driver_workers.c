@@ -208,8 +208,10 @@ static void snapshot_arrived(struct driver_worker *slot, struct driver_reply *r)
     struct driver_workers *c = slot->owner;
     if (slot == &c->probe) {
         struct driver_skip gpu = c->probed;
+        const struct gpu *seen = snapshot_gpu(&r->snapshot, identity(c, &gpu).uuid);
+        bool left_closed = seen && seen->switch_since_boot_us;
         slot_drop(slot);
-        if (r->code == 0)
+        if (r->code == 0 && !left_closed)
             mark_responsive(c, &gpu);
         return;
     }
@@ -475,8 +477,7 @@ int driver_workers_step(struct driver_workers *c, const struct mig_step *s, stru
     if (!c->act.child)
         return err_set(e, -EPIPE, "the driver worker is restarting");
     int r = driver_child_request_step(c->act.child, s, NULL, e);
-    c->step_is_long = s->kind == STEP_MIG_ON || s->kind == STEP_MIG_OFF || s->kind == STEP_RESET ||
-                      s->kind == STEP_VGPU;
+    c->step_is_long = mig_step_may_reset(s) || s->kind == STEP_VGPU;
     if (r == 0)
         c->step_open = true;
     return r;

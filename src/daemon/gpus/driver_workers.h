@@ -5,7 +5,7 @@
  * third worker, `probe`, checks whether an unresponsive GPU has recovered. Dead workers are
  * restarted. If a call on a GPU exceeds the configured limit, the worker is abandoned, and the GPU
  * is marked `unresponsive` and skipped in snapshots until a probe succeeds. Other GPUs are not
- * affected.
+ * affected. An abandoned `act` still finishes a mode switch (host/driver/mode_switch.h).
  *
  *     driver_workers_open(&c, event, &settings, &events, ctx, e);
  *     driver_workers_step(&c, step, e);      // result: events.step

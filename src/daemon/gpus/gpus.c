@@ -14,6 +14,7 @@
 #include "core/messages/phrase.h"
 #include "host/apply/apply.h"
 #include "daemon/gpus/slice_selection.h"
+#include "daemon/gpus/switches.h"
 
 static void log_write_error(int r, const struct err *e)
 {
@@ -423,6 +424,7 @@ static void mark_missing(struct gpu_record *m, const struct gpu *refused)
     recall_identity(m);
     c->health = m->silent ? GPU_UNRESPONSIVE : GPU_LOST;
     c->known = 0;
+    c->switch_since_boot_us = 0;
     (void)snprintf(c->health_detail, sizeof c->health_detail, "%s",
                    m->silent ? "a driver call timed out; the GPU is skipped until it responds"
                    : m->seen ? "the driver does not list it any more"
@@ -497,6 +499,7 @@ void gpus_apply_snapshot(struct daemon *d, struct snapshot *take)
             mark_released(d->gpus->list[i]);
         else if (is_missing(d->gpus->list[i]))
             mark_missing(d->gpus->list[i], refused);
+        switches_observe(d, d->gpus->list[i]);
         if (gpu_lock_is_lost(&d->gpus->list[i]->lock)) { /* e.g. the driver root was replaced */
             gpu_lock_done(&d->gpus->list[i]->lock);
             lock_gpu(d, d->gpus->list[i]);

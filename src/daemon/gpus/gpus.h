@@ -51,6 +51,8 @@ struct gpu_record {
     bool quarantine_stays;   /* it answered while quarantined, so a later hang is not the cause */
     bool fell_off;           /* the driver reported it lost when it last listed it */
     bool changing;           /* a step is in progress, so snapshots may show a partial state */
+    bool switching;          /* another process switches its mode, and is within the time limit */
+    bool switch_hangs;       /* that limit has passed */
     int64_t changed_boot_us; /* when the last step completed; older snapshots are ignored */
     int64_t idle_since_boot_us; /* 0: it has a holder */
     bool was_held;              /* had a holder since this divvyd started */

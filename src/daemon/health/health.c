@@ -453,7 +453,8 @@ static void check_indicators(struct daemon *d, const struct gpu_record *m)
 {
     struct health_record *p = health_record_of(d, m->row.uuid);
     struct fault indicators[HEALTH_INDICATORS_MAX];
-    if (!gpus_is_listed(m) || m->changing || m->released)
+    bool in_change = m->changing || m->switching;
+    if (!gpus_is_listed(m) || in_change || m->released)
         return; /* in mid-reconfiguration, not watched, or not in the inventory */
     clear_indicators(d, p, &m->last);
     size_t n = health_indicator_faults(&m->last, &p->baseline, clock_now().wall_us, indicators);

@@ -205,7 +205,8 @@ static bool has_job(const struct daemon *d, const struct inventory_gpu *c)
     for (size_t i = 0; (p = inventory_allocation(c, i)); i++)
         if (p->holder.kind == HOLDER_JOB || p->holder.kind == HOLDER_LEASE)
             return true;
-    return reconfig_affects_gpu(d, c->gpu.uuid);
+    const struct gpu_record *m = gpus_find(d, c->gpu.uuid);
+    return reconfig_affects_gpu(d, c->gpu.uuid) || (m && m->switching);
 }
 
 static bool drained(struct daemon *d)

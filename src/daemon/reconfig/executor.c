@@ -601,12 +601,22 @@ static void recover_one(struct daemon *d, struct reconfig *c, const struct snaps
     KILLPOINT(CUT_RECOVERED);
 }
 
+/* The outcome is known soon if a worker of an earlier divvyd is still executing the step. */
+static bool awaits_switch(const struct daemon *d)
+{
+    for (size_t i = 0; i < gpus_count(d); i++)
+        if (gpus_at(d, i)->switching && reconfig_affects_gpu(d, gpus_at(d, i)->row.uuid))
+            return true;
+    return false;
+}
+
 void reconfig_recover(struct daemon *d)
 {
     struct snapshot s = { .taken = gpus_snapshot_time(d) };
     struct reconfig_state *all = d->reconfig;
-    if (!all->unsure || gpus_snapshot_time(d).boot_us <= all->lost_boot_us ||
-        !commit_begin_write(d))
+    if (!all->unsure || gpus_snapshot_time(d).boot_us <= all->lost_boot_us)
+        return;
+    if (awaits_switch(d) || !commit_begin_write(d))
         return;
     all->unsure = false;
     for (size_t i = 0; i < gpus_count(d); i++)

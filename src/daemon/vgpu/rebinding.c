@@ -90,15 +90,8 @@ void vgpus_rebind(struct daemon *d)
     bool any = false;
     if (b->running)
         finish_child(d);
-    for (size_t i = 0; i < gpus_count(d); i++) {
-        struct gpu_record *m = gpus_at(d, i);
-        if (!is_unbound(d, m))
-            continue;
-        auto_free char *remedy = binding_remedy(d->paths.driver_root, m->row.bus_id);
-        auto_free char *detail = text_fmt("it is unbound; run as root: %s", remedy);
-        text_fit(m->last.health_detail, sizeof m->last.health_detail, detail);
-        any = true;
-    }
+    for (size_t i = 0; i < gpus_count(d); i++)
+        any = any || is_unbound(d, gpus_at(d, i));
     if (vgpus_are_rebinding(d) || gpus_driver_workers(d)->step_open)
         return; /* a step binds the GPU itself */
     if (any)

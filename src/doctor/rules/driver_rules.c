@@ -285,6 +285,19 @@ static void gpu_not_shown(const struct facts *f, struct findings *ret)
     finding_next(x, LOG);
 }
 
+static void gpu_unbound(const struct facts *f, struct findings *ret)
+{
+    for (const struct pci_device *d = f->devices; d < f->devices + f->device_count; d++) {
+        if (f->vgpu.installed || !facts_is_unbound(f, d->bus_id)) /* vGPU hosts have their rule */
+            continue;
+        struct finding *x =
+            finding_add(ret, "the GPU at %s is not bound to the nvidia driver", d->bus_id);
+        finding_why(x, "A program that is killed while it changes the MIG mode or resets the GPU "
+                       "leaves it so. Reboot, or bind it again:");
+        finding_next(x, "echo %s | sudo tee /sys/bus/pci/drivers/nvidia/bind", d->bus_id);
+    }
+}
+
 /* Old mainboards also have NVIDIA bridges, so a GPU that supports NVSwitch is required too. */
 static bool has_switches(const struct facts *f)
 {
@@ -348,6 +361,7 @@ const struct rule driver_rules[] = {
     { "driver-fails", SEVERITY_BROKEN, driver_fails },
     { "fabric-manager", SEVERITY_BROKEN, fabric_manager },
     { "nodes-missing", SEVERITY_TROUBLE, nodes_missing },
+    { "card-unbound", SEVERITY_TROUBLE, gpu_unbound },
     { "card-not-shown", SEVERITY_TROUBLE, gpu_not_shown },
     { "cuda-too-new", SEVERITY_NOTE, cuda_too_new },
     { NULL },

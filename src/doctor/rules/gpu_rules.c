@@ -39,7 +39,23 @@ static void gpu_lost(const struct facts *f, struct findings *ret)
 
 static bool is_unresponsive(const struct facts *f, size_t i)
 {
-    return gpu_at(f, i)->health == GPU_UNRESPONSIVE;
+    return gpu_at(f, i)->health == GPU_UNRESPONSIVE && !gpu_at(f, i)->switch_since_boot_us;
+}
+
+static void gpu_switching(const struct facts *f, struct findings *ret)
+{
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = gpu_at(f, i);
+        if (!c->switch_since_boot_us)
+            continue;
+        struct finding *x =
+            finding_add(ret, "a MIG mode change or reset of gpu%u has not ended", c->ordinal);
+        finding_why(x,
+                    "That normally takes seconds. Here, %s. If it hangs, close the "
+                    "programs that have the GPU open, and reboot if that does not help.",
+                    c->health_detail);
+        finding_next(x, LOG);
+    }
 }
 
 static void gpu_hangs(const struct facts *f, struct findings *ret)
@@ -356,6 +372,7 @@ const struct rule gpu_rules[] = {
     { "cards-closed", SEVERITY_BROKEN, gpus_closed },
     { "fabric-not-ready", SEVERITY_BROKEN, fabric_not_ready },
     { "card-lost", SEVERITY_TROUBLE, gpu_lost },
+    { "card-switching", SEVERITY_TROUBLE, gpu_switching },
     { "card-hangs", SEVERITY_TROUBLE, gpu_hangs },
     { "reset-required", SEVERITY_TROUBLE, reset_required },
     { "rows-failed", SEVERITY_TROUBLE, rows_failed },

@@ -373,7 +373,7 @@ static bool has_other_rule(const struct facts *f, const struct gpu *gpu, const s
     case FAULT_UNRESPONSIVE:
         if (f->driver_code || f->daemon_error)
             return true;
-        return seen && seen->health != GPU_OK;
+        return seen ? seen->health != GPU_OK : facts_is_unbound(f, gpu->bus_id);
     default:
         return seen != NULL;
     }

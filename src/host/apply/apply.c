@@ -54,8 +54,7 @@ void apply_begin(struct apply *a)
 
 bool apply_needs_release(const struct mig_step *s)
 {
-    return mig_step_changes_mode(s) || s->kind == STEP_MIG_STORE || s->kind == STEP_RESET ||
-           (s->kind == STEP_VGPU && s->vgpu.operation == VGPU_SET_VFS);
+    return mig_step_may_reset(s) || (s->kind == STEP_VGPU && s->vgpu.operation == VGPU_SET_VFS);
 }
 
 bool apply_will_need_release(const struct apply *a)

@@ -12,8 +12,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "core/messages/phrase.h"
-
-#define LOCK_DIR "/run/divvy-cards"
+#include "host/driver/mode_switch.h"
 
 static int held_by_another(int fd, const char *gpu_uuid, enum wording w, struct err *e)
 {
@@ -54,7 +53,7 @@ int gpu_lock_take(struct gpu_lock *l, const char *driver_root, const char *gpu_u
     const char *root = driver_root ? driver_root : getenv("DIVVY_DRIVER_ROOT");
     if (strchr(gpu_uuid, '/') || !gpu_uuid[0])
         return err_set(e, -EINVAL, "'%.64s' is not a GPU UUID", gpu_uuid);
-    auto_free char *dir = file_under(root ? root : "/", LOCK_DIR);
+    auto_free char *dir = file_under(root ? root : "/", GPU_LOCK_DIR);
     int code = file_mkdirs(dir, 0755, NULL);
     if (code < 0)
         return lock_error(dir, -code, w, e);

@@ -38,8 +38,7 @@ int driver_child_wait_unlocked(const char *path, int timeout_ms, struct err *e)
             return err_sys(e, "cannot lock %s", path);
         if (timeout_ms <= 0)
             return err_set(e, -EBUSY,
-                           "a worker process of an earlier divvyd is still running: it hangs in a "
-                           "driver call");
+                           "a worker process of an earlier divvyd is still in a driver call");
         (void)poll(NULL, 0, POLL_MS); /* sleep */
         timeout_ms -= POLL_MS;
     }

@@ -101,7 +101,7 @@ static int start_library(struct driver *d, struct err *e)
 int driver_ensure_open(struct driver *d, struct err *e)
 {
     char version[sizeof d->version] = "";
-    if (d->unloaded) {
+    if (d->unloaded || driver_switch_has_ended(d)) {
         driver_release(d);
         forget_gpu_models(d); /* the GPUs may have changed */
     }
@@ -139,6 +139,7 @@ void driver_close(struct driver *d)
     strv_free(d->reset_argv);
     strv_free(d->ignored);
     strv_free(d->addresses);
+    mode_switches_done(&d->switches);
     free(d);
 }
 

@@ -78,7 +78,8 @@ struct driver_skip {
 
 /*
  * Loads the library and initializes NVML. Blocks. `options` may be NULL; its strings are copied,
- * and its callbacks and their arguments are borrowed until driver_close.
+ * and its callbacks and their arguments are borrowed until driver_close. A GPU that another process
+ * is switching (host/driver/mode_switch.h) stays closed and is GPU_UNRESPONSIVE until that ends.
  *
  *   -ENOENT   the library was not found
  *   -ELIBBAD  the library is a stub or not NVML; the message names what is missing
@@ -134,7 +135,8 @@ int driver_snapshot(struct driver *d, const struct driver_skip *skip, size_t ski
  *            is filled. Other steps: the driver requires a reset first
  *   -EIO     verification failed, or an unknown error: take a new snapshot
  *
- * A failure changes nothing, except for -EIO and a mode change's -EAGAIN.
+ * A failure changes nothing, except for -EIO and a mode change's -EAGAIN. A signal that stops the
+ * process takes effect only after a mode change or a reset.
  *
  * A STEP_VGPU succeeds if its result already holds. It fails with -EBUSY if a VM runs on the vGPU,
  * with -ENXIO if the VFs are disabled, and with -ESTALE if another vGPU is on its VF.

@@ -1,6 +1,7 @@
 /*
- * Initializes NVML and enumerates the GPUs without opening the ignored ones. If there are any, the
- * GPUs are those that the kernel module lists, and handles are requested by PCI address.
+ * Initializes NVML and enumerates the GPUs without opening those that are ignored, or that another
+ * process is switching. If there are any, the GPUs are those that the kernel module lists, and
+ * handles are requested by PCI address.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -27,10 +28,28 @@ char **driver_list_addresses(const char *driver_root)
     return addresses;
 }
 
+bool driver_leaves_closed(const struct driver *d, const char *address)
+{
+    return pci_address_in(d->ignored, address) || mode_switches_find(&d->switches, address);
+}
+
+static bool leaves_any_closed(const struct driver *d)
+{
+    return d->ignored[0] || d->switches.count;
+}
+
+bool driver_switch_has_ended(const struct driver *d)
+{
+    for (size_t i = 0; i < d->switches.count; i++)
+        if (!mode_switch_under_way(d->driver_root, d->switches.list[i].uuid))
+            return true;
+    return false;
+}
+
 static void update_addresses(struct driver *d)
 {
     strv_free(d->addresses);
-    d->addresses = d->ignored[0] ? driver_list_addresses(d->driver_root) : NULL;
+    d->addresses = leaves_any_closed(d) ? driver_list_addresses(d->driver_root) : NULL;
 }
 
 /* The nodes of the GPUs that are not ignored. False if one is unknown. */
@@ -40,7 +59,7 @@ static bool list_nodes(const struct driver *d, char ***nodes)
         auto_free char *tail = text_fmt(GPUS "/%s/information", *address);
         auto_free char *path = file_under(d->driver_root, tail);
         auto_free char *text = NULL;
-        if (pci_address_in(d->ignored, *address))
+        if (driver_leaves_closed(d, *address))
             continue;
         if (file_read(AT_FDCWD, path, 4096, &text, NULL, NULL) < 0 || !strstr(text, MINOR_KEY))
             return false;
@@ -74,8 +93,8 @@ static bool init_without_ignored(const struct driver *d, const struct library *l
 
 static bool lists_ignored(const struct driver *d)
 {
-    for (char **address = d->ignored; *address; address++)
-        if (pci_address_in(d->addresses, *address))
+    for (char **address = d->addresses; address && *address; address++)
+        if (driver_leaves_closed(d, *address))
             return true;
     return false;
 }
@@ -84,12 +103,14 @@ nvmlReturn_t driver_init_nvml(const struct library *lib, void *driver)
 {
     struct driver *d = driver;
     d->must_release = file_exists_under(d->driver_root, "/sys/module/nvidia_vgpu_vfio");
+    mode_switches_done(&d->switches);
+    d->switches = mode_switches_read(d->driver_root);
     update_addresses(d);
-    if (d->ignored[0] && init_without_ignored(d, lib))
+    if (leaves_any_closed(d) && init_without_ignored(d, lib))
         return NVML_SUCCESS;
     nvmlReturn_t r = lib->nvmlInit_v2();
     struct init_call call = { lib, r };
-    if (r != NVML_SUCCESS && (d->must_release || d->ignored[0]))
+    if (r != NVML_SUCCESS && (d->must_release || leaves_any_closed(d)))
         init_even_without_gpus(&call); /* every GPU may be bound to another driver */
     update_addresses(d);               /* an ignored GPU may have just come back */
     d->must_release = d->must_release || lists_ignored(d);
@@ -113,7 +134,7 @@ nvmlReturn_t driver_gpu_at(const struct driver *d, unsigned int index, nvmlDevic
 {
     if (!is_by_address(d))
         return d->lib.nvmlDeviceGetHandleByIndex_v2(index, ret);
-    if (index >= strv_count(d->addresses) || pci_address_in(d->ignored, d->addresses[index]))
+    if (index >= strv_count(d->addresses) || driver_leaves_closed(d, d->addresses[index]))
         return NVML_ERROR_NOT_FOUND;
     return d->lib.nvmlDeviceGetHandleByPciBusId_v2(d->addresses[index], ret);
 }

@@ -5,6 +5,7 @@
 #define DIVVY_HOST_DRIVER_INTERNAL_H
 
 #include "host/driver/driver.h"
+#include "host/driver/mode_switch.h"
 #include "host/driver/nvml_library.h"
 
 #define DRIVER_GPUS_MAX 256
@@ -75,6 +76,7 @@ struct driver {
     char **ignored;    /* never NULL */
     char **addresses;  /* the kernel module's GPUs at initialization; NULL if none is ignored */
     bool must_release; /* NVML has a GPU open that another program must be able to unbind */
+    struct mode_switches switches; /* under way at initialization; those GPUs stay closed */
     bool no_activity, gpu_activity;
     driver_gpu_model_fn gpu_model;
     void *gpu_model_arg;
@@ -128,6 +130,10 @@ struct cached_gpu *driver_cache_find(struct driver *d, const char *bus_id, int64
 
 /* enumeration.c: the library_init_fn of a struct driver. Sets `addresses` and `must_release`. */
 nvmlReturn_t driver_init_nvml(const struct library *lib, void *driver);
+/* Is the GPU ignored, or was another process switching it when NVML was initialized? */
+bool driver_leaves_closed(const struct driver *d, const char *address);
+/* Has one of those switches ended, so that NVML must be initialized again to list its GPU? */
+bool driver_switch_has_ended(const struct driver *d);
 /* NVML's count and its handle for an index. An ignored GPU keeps its index, but has no handle. */
 nvmlReturn_t driver_count_gpus(const struct driver *d, unsigned int *ret);
 nvmlReturn_t driver_gpu_at(const struct driver *d, unsigned int index, nvmlDevice_t *ret);

@@ -539,6 +539,9 @@ static int find_gpu(struct step_context *w, struct err *e)
 {
     nvmlPciInfo_t pci = { .domain = 0 };
     char name[NVML_DEVICE_NAME_V2_BUFFER_SIZE] = "";
+    if (mode_switch_under_way(w->d->driver_root, w->s.gpu_uuid))
+        return refuse_with_text(w, -EBUSY, e,
+                                "another process is still changing its MIG mode or resetting it");
     driver_report_progress(w->d, w->s.gpu_uuid);
     nvmlReturn_t r = driver_find_gpu(w->d, w->s.gpu_uuid, &w->dev);
     if (r == NVML_ERROR_NOT_FOUND)
@@ -597,6 +600,27 @@ static int execute_step(struct step_context *w, struct err *e)
     return err_set(e, -EINVAL, "no such step");
 }
 
+static bool needs_reset(struct step_context *w)
+{
+    unsigned int now, pending;
+    if (w->s.kind == STEP_RESET || mode_of(w, &now, &pending, NULL) < 0)
+        return true;
+    bool mig_on = now == NVML_DEVICE_MIG_ENABLE;
+    return driver_gpu_model(w->d, w->dev, w->known, mig_on)->activation != MIG_IMMEDIATE;
+}
+
+static int execute_switch(struct step_context *w, struct err *e)
+{
+    /* That process has every GPU open, and the kernel would delay the unbinding until it ends. */
+    if (mode_switch_under_way(w->d->driver_root, NULL) && needs_reset(w))
+        return refuse_with_text(w, -EBUSY, e,
+                                "the mode change or reset of another GPU has not ended");
+    mode_switch_begin(w->d->driver_root, w->s.gpu_uuid, w->known->bus_id);
+    int code = execute_step(w, e);
+    mode_switch_end();
+    return code;
+}
+
 int driver_step(struct driver *d, const struct mig_step *s, struct mig_step *ret_done,
                 struct err *e)
 {
@@ -610,7 +634,7 @@ int driver_step(struct driver *d, const struct mig_step *s, struct mig_step *ret
     if (code < 0 && d->unloaded && (code = driver_ensure_open(d, e)) == 0)
         code = find_gpu(&w, e);
     if (code == 0)
-        code = execute_step(&w, e);
+        code = mig_step_may_reset(s) ? execute_switch(&w, e) : execute_step(&w, e);
     driver_report_progress(d, NULL);
     bool stored = code == -EAGAIN && mig_step_changes_mode(s);
     if (code == 0 || stored)

@@ -1,4 +1,4 @@
-/* Runs the external GPU reset command. */
+/* Runs the external GPU reset command. It has no time limit, since it must not be killed. */
 #include <errno.h>
 #include <string.h>
 
@@ -8,7 +8,6 @@
 #include "host/driver/internal.h"
 
 #define OUTPUT_MAX 400 /* of the command's output, for the message */
-#define LIMIT_US (5 * CLOCK_MINUTE)
 
 /* Substitutes {uuid} and {bus} in an argument. */
 static char *expand_argument(const char *word, const char *uuid, const char *bus_id)
@@ -49,7 +48,7 @@ int driver_run_reset(struct driver *d, const char *uuid, const char *bus_id, str
         auto_free char *word = expand_argument(d->reset_argv[i], uuid, bus_id);
         strv_add(&argv, word);
     }
-    struct subprocess run = { .argv = argv, .limit_us = LIMIT_US, .keep_bytes = OUTPUT_MAX };
+    struct subprocess run = { .argv = argv, .keep_bytes = OUTPUT_MAX };
     int code = subprocess_run(&run, &end, e);
     strv_free(argv);
     if (code < 0)
@@ -57,6 +56,5 @@ int driver_run_reset(struct driver *d, const char *uuid, const char *bus_id, str
     if (subprocess_check_result(&end, "", NULL) == 0)
         return 0;
     add_output(&why, &end);
-    return err_set(e, -EBUSY, "the reset command %s for %s: %s",
-                   end.late ? "did not end in time" : "failed", uuid, why.buf);
+    return err_set(e, -EBUSY, "the reset command failed for %s: %s", uuid, why.buf);
 }

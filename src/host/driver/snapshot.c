@@ -341,7 +341,7 @@ static void add_gpu(struct driver *d, unsigned int index, const struct driver_sk
     nvmlReturn_t r = driver_gpu_at(d, index, &dev);
     if (r == NVML_SUCCESS)
         r = read_pci(d, dev, index, &pci);
-    if (driver_is_left_out(d, r) || pci_address_in(d->ignored, pci.busId)) {
+    if (driver_is_left_out(d, r) || driver_leaves_closed(d, pci.busId)) {
         s->gpu_count--; /* it owns nothing yet */
         return;
     }
@@ -363,6 +363,23 @@ static void add_gpu(struct driver *d, unsigned int index, const struct driver_sk
         skip_gpu(d, c, skip, n);
     else
         read_gpu(d, dev, k, c);
+}
+
+/* While it is unbound, not even the kernel module lists it. */
+static void add_switching_gpu(struct driver *d, const struct mode_switch *sw, struct snapshot *s)
+{
+    struct gpu *c = snapshot_add_gpu(s);
+    const struct cached_gpu *k = driver_cache_find(d, sw->bus_id, -1);
+    if (k)
+        copy_cached(c, k);
+    memcpy(c->uuid, sw->uuid, sizeof c->uuid);
+    memcpy(c->bus_id, sw->bus_id, sizeof c->bus_id);
+    c->index = (uint32_t)s->gpu_count - 1;
+    c->health = GPU_UNRESPONSIVE;
+    c->switch_since_boot_us = sw->since_boot_us;
+    (void)snprintf(c->health_detail, sizeof c->health_detail,
+                   "process %d is changing its MIG mode or resetting it, and must not be killed",
+                   (int)sw->pid);
 }
 
 static int take_snapshot(struct driver *d, const struct driver_skip *skip, size_t skip_count,
@@ -389,6 +406,9 @@ static int take_snapshot(struct driver *d, const struct driver_skip *skip, size_
                        cuda % 1000 / 10);
     for (unsigned int i = 0; i < count && i < DRIVER_GPUS_MAX; i++)
         add_gpu(d, i, skip, skip_count, &s);
+    for (size_t i = 0; i < d->switches.count; i++)
+        if (!pci_address_in(d->ignored, d->switches.list[i].bus_id))
+            add_switching_gpu(d, &d->switches.list[i], &s);
     driver_add_peers(d, &s);
     driver_report_progress(d, NULL);
     snapshot_assign_ordinals(&s);

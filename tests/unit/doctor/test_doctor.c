@@ -198,6 +198,20 @@ static void gpu_not_shown(struct facts *f, bool wrong)
     f->contained = wrong ? FACT_NO : FACT_YES; /* where other GPUs may be hidden on purpose */
 }
 
+static void gpu_unbound(struct facts *f, bool wrong)
+{
+    ARRAY_ROOM(f->devices, f->device_alloc, f->device_count + 1);
+    /* The driver does not support every display adapter. */
+    f->devices[f->device_count++] =
+        (struct pci_device){ .bus_id = "0000:3d:00.0", .pci_class = wrong ? 0x0302 : 0x0300 };
+}
+
+static void gpu_switching(struct facts *f, bool wrong)
+{
+    gpu(f, 1)->health = wrong ? GPU_UNRESPONSIVE : GPU_OK;
+    gpu(f, 1)->switch_since_boot_us = wrong;
+}
+
 static void cuda_too_new(struct facts *f, bool wrong)
 {
     snprintf(f->cuda, sizeof f->cuda, wrong ? "13.0.1" : "12.8.1");
@@ -701,6 +715,8 @@ static const struct example {
     { "cuda-too-new", cuda_too_new },
     { "cards-closed", gpus_closed },
     { "card-lost", gpu_lost },
+    { "card-unbound", gpu_unbound },
+    { "card-switching", gpu_switching },
     { "card-hangs", gpu_hangs },
     { "reset-required", reset_required },
     { "rows-failed", rows_failed },

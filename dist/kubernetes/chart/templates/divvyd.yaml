@@ -17,6 +17,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       {{- include "divvy.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: 600 # divvyd uses it only to finish a MIG mode change
       hostPID: true # to identify the processes that use a GPU
       {{- include "divvy.affinity" (dict "own" "device, dra" "nvidia" "divvy, divvy-dra") | nindent 6 }}
       containers:

@@ -470,7 +470,7 @@ int driver_child_main(enum driver_child_kind kind, int sock, const struct driver
     int code = 0;
     s->sock = sock;
     s->log.fd = -1;
-    (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* in addition to exiting on EOF */
+    (void)prctl(PR_SET_PDEATHSIG, SIGTERM); /* as driver_child_abandon sends */
     (void)prctl(PR_SET_NAME, process_names[kind]);
     close_others(sock, alive);
     if (options)

@@ -4,7 +4,7 @@
  * A driver call can hang in the kernel forever, so divvyd uses two children: `watch` takes
  * snapshots and waits for events, and `act` executes steps. Each is a new instance of divvyd's
  * executable (`divvyd --child watch`) with a socket as descriptor 3. It inherits no lock or
- * listening socket, and dies with its parent.
+ * listening socket, and dies with its parent, unless it has a mode switch to finish first.
  *
  * Requests are asynchronous, and replies arrive on the socket:
  *
@@ -162,8 +162,9 @@ int64_t driver_child_busy_since(const struct driver_child *c);
 
 /*
  * Closes the socket, kills the child without waiting, and frees `c` (may be NULL). A child that
- * hangs in the kernel dies only when its call returns. Returns the PID, which the caller must reap
- * later, or 0 if it was already reaped.
+ * hangs in the kernel dies only when its call returns, and one in a mode switch when that has ended
+ * (host/driver/mode_switch.h). Returns the PID, which the caller must reap later, or 0 if it was
+ * already reaped.
  */
 pid_t driver_child_abandon(struct driver_child *c);
 

@@ -410,7 +410,8 @@ pid_t driver_child_abandon(struct driver_child *c)
         return 0;
     pid_t pid = c->pid;
     free_child(c);
-    (void)kill(pid, SIGKILL); /* not yet reaped, so the PID cannot have been reused */
+    (void)kill(pid, SIGTERM); /* not yet reaped, so the PID cannot have been reused */
+    (void)kill(pid, SIGCONT); /* a stopped process would keep the signal pending */
     return waitpid(pid, NULL, WNOHANG) == 0 ? pid : 0;
 }
 
