@@ -20,6 +20,7 @@
 #include "daemon/attempts/gpu_env.h"
 #include "daemon/attempts/mps_client.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/notes/notes.h"
 #include "daemon/jobs/jobs.h"
 #include "host/driver/create_device_nodes.h"
 #include "host/grant/grant.h"
@@ -306,6 +307,11 @@ static int bind_shim(const struct attempt *a, struct jobdir_spec *s, struct err 
     return 0;
 }
 
+#define UUIDS_INSTEAD                                                                              \
+    "CUDA_VISIBLE_DEVICES has UUIDs instead of indexes, and some programs reject them. Without a " \
+    "device filter, an index can select another job's GPU if any GPU here can have MIG enabled, "  \
+    "is unreachable or is ignored"
+
 int bind_tasks(struct daemon *d, const struct job *j, struct jobdir_spec *s, struct err *e)
 {
     AUTO(device_numbers) struct device_numbers n = DEVICE_NUMBERS_INIT;
@@ -314,7 +320,10 @@ int bind_tasks(struct daemon *d, const struct job *j, struct jobdir_spec *s, str
     int r = bind_shim(j->attempt, s, e);
     s->device_filter = d->isolation != ISOLATION_NONE;
     mps_client_prepare(d, s);
+    bool wants_index = s->job.bind == BIND_INDEX;
     gpu_env_prepare(d, s);
+    if (wants_index && s->job.bind != BIND_INDEX && place->count)
+        job_add_note(j, (struct job_note){ .text = UUIDS_INSTEAD });
     if (job_is_replica(&j->facts))
         gpu_env_size_server(d, s);
     if (place->count && !grant_is_wsl2(d->paths.driver_root))

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/parse/pci_address.h"
 #include "base/environment.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -65,24 +64,28 @@ static bool positions_are_stable(const struct daemon *d)
     return !d->config.ignored_gpus;
 }
 
+/* Without a device filter, an index is the host's, and only libcuda knows how it numbers them. */
+static bool host_indexes_work(const struct daemon *d, const struct jobdir_spec *s)
+{
+    return !s->job.container.image && positions_are_stable(d);
+}
+
 static enum job_bind resolve(const struct daemon *d, const struct jobdir_spec *s)
 {
     size_t slices = 0;
     for (size_t i = 0; i < s->place.count; i++)
         slices += s->place.items[i].kind == ALLOCATION_SLICE;
-    if (s->job.bind == BIND_DEFAULT) { /* an index selects a GPU, not one of several slices on it */
-        bool ambiguous = slices && s->place.count > request_tasks(&s->job.request);
-        if (d->config.bind == CONFIG_BIND_INDEX && !s->device_filter)
-            return !s->job.container.image && !s->job.request.mps && positions_are_stable(d)
-                       ? BIND_INDEX
-                       : BIND_UUID;
-        return d->config.bind != CONFIG_BIND_UUID && !ambiguous && filter_separates(d, s)
-                   ? BIND_INDEX
-                   : BIND_UUID;
+    if (!s->device_filter) {
+        bool by_default = d->config.bind == CONFIG_BIND_INDEX && !s->job.request.mps;
+        bool wanted = s->job.bind == BIND_DEFAULT ? by_default : s->job.bind == BIND_INDEX;
+        return wanted && !slices && host_indexes_work(d, s) ? BIND_INDEX : BIND_UUID;
     }
-    if (s->device_filter || (s->job.bind == BIND_INDEX && !slices && !s->job.container.image))
+    if (s->job.bind != BIND_DEFAULT)
         return s->job.bind;
-    return BIND_UUID;
+    /* An index selects a GPU, not one of several slices on it. */
+    bool ambiguous = slices && s->place.count > request_tasks(&s->job.request);
+    return d->config.bind != CONFIG_BIND_UUID && !ambiguous && filter_separates(d, s) ? BIND_INDEX
+                                                                                      : BIND_UUID;
 }
 
 /* A job that gets the shim through its search path passes that on to the jobs that it submits. */
@@ -139,26 +142,14 @@ void gpu_env_prepare(const struct daemon *d, struct jobdir_spec *s)
     add_pytorch_hook(d, s);
 }
 
-/* CUDA also numbers the GPUs that Divvy ignores, while they are bound to the driver. */
-static size_t count_ignored_before(const struct daemon *d, const char *bus_id)
-{
-    char **bound = d->config.ignored_gpus ? driver_list_addresses(d->paths.driver_root) : NULL;
-    size_t count = 0;
-    for (char **at = bound; at && *at && !pci_address_same(*at, bus_id); at++)
-        count += pci_address_in(d->config.ignored_gpus, *at);
-    strv_free(bound);
-    return count;
-}
-
 /* Its position in PCI order among the GPUs that CUDA can open: neither its minor nor its gpuN. */
 static size_t machine_index(const struct daemon *d, const char *uuid)
 {
     const struct gpu_record *own = gpus_find(d, uuid);
-    size_t index = own ? count_ignored_before(d, own->last.bus_id) : 0;
+    size_t index = 0;
     for (size_t i = 0; own && i < gpus_count(d); i++) {
         const struct gpu_record *m = gpus_at(d, i);
-        index += m->present && !m->ignored && m->last.health != GPU_HIDDEN &&
-                 m->last.health != GPU_LOST && strcmp(m->last.bus_id, own->last.bus_id) < 0;
+        index += m->present && strcmp(m->last.bus_id, own->last.bus_id) < 0;
     }
     return index;
 }

@@ -50,7 +50,8 @@ MESSAGE_RULE(needs_index)
 {
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "the program cannot read UUIDs in CUDA_VISIBLE_DEVICES");
-    finding_why(x, "Submit it with --bind index.");
+    finding_why(x, "Submit it with --bind index. Without a device filter, that has no effect "
+                   "while any GPU can have MIG enabled.");
 }
 
 MESSAGE_RULE(port_in_use)

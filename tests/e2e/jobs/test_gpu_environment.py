@@ -43,11 +43,37 @@ def test_bind_auto_numbers_gpus_behind_a_filter(box):
 
 
 def test_without_a_filter_indexes_are_those_of_the_machine(box):
-    divvy = serve(box, "--with", "minor:3", "h100-80gb-sxm:2", config="bind: auto\nisolation: none\n")
+    divvy = serve(box, "--with", "minor:3", "h100-80gb-sxm:2", mode="whole", config="bind: auto\nisolation: none\n")
     divvy.run("pool", "gpu0", "off")
     assert visible(divvy, "--gpus", "1").startswith("GPU-")
     assert visible(divvy, "--gpus", "1", "--bind", "index") == "1"
+    divvy.run("mode", "gpu1", "auto")
     assert visible(divvy, "--gpu-mem", "8G", "--bind", "index").startswith("MIG-")
+
+
+def beside_slices(box):
+    """CUDA 12.4 numbers gpu1 and gpu2 first here, and CUDA 12.2 does not."""
+    divvy = serve(box, "h100-80gb-sxm:3", config="isolation: none\n")
+    divvy.wait_state(divvy.submit("--slice", "3g.40gb", "--card", "gpu0", "--", "sleep", "600"), "running")
+    return divvy, box.machine.status()["cards"][1]["uuid"]
+
+
+def test_beside_a_gpu_with_mig_a_job_gets_no_index_and_is_told_so(box):
+    divvy, gpu1 = beside_slices(box)
+    job = divvy.submit("--gpus", "1", "--card", "gpu1", "--bind", "index", "--", "printenv", "CUDA_VISIBLE_DEVICES")
+    divvy.wait_state(job, "completed")
+    assert divvy.run("logs", job).stdout.split() == [gpu1]
+    assert "has UUIDs instead of indexes" in divvy.notes(job)
+
+
+@pytest.mark.slow
+def test_beside_a_gpu_with_mig_the_vllm_preset_selects_the_replicas_own_gpu(box):
+    divvy, gpu1 = beside_slices(box)
+    told, vllm = box.folder / "told", box.folder / "vllm"
+    vllm.write_text(f"#!/bin/sh\nprintenv CUDA_VISIBLE_DEVICES >{told}\nexec sleep 600\n")
+    vllm.chmod(0o755)
+    divvy.run("service", "start", "llm", "--gpus", "1", "--gpu-type", "gpu1", "--", vllm, "serve", "model")
+    assert harness.until(lambda: told.exists() and told.read_text().split(), "the replica runs") == [gpu1]
 
 
 @pytest.mark.parametrize("other, expected", [("rtx4090", "1"), ("h100-80gb-sxm", "GPU-")])
