@@ -13,6 +13,7 @@ enum { COST_BUSY, COST_LEFT_UNITS, COST_LEFT, COST_DESTROYED, COST_MOVED, COST_R
 struct inside {
     bool fits; /* all of them have a position */
     uint32_t busy_lost, destroyed;
+    bool doubtful; /* see needs_fourth_slot */
     uint32_t starts[SOLVE_CIS];
     uint32_t kept[SOLVE_CIS];
 };
@@ -51,6 +52,36 @@ static bool same_ci(const struct solve_gi *gi, const struct solve_ci *want,
            (want->id == have->id || want->slices == gi->profile->slices);
 }
 
+static bool is_kept(const struct ci_search *s, const struct inside *now, uint32_t want)
+{
+    for (size_t h = 0; s->have && h < s->have->ci_count; h++)
+        if (now->kept[h] == want)
+            return true;
+    return false;
+}
+
+/*
+ * Does a compute instance come to lie right behind one of three slices? Where the firmware aligns
+ * them, as on Hopper, three slices take four slots (kmigmgrIsCTSIdAvailable in the kernel module).
+ */
+static bool needs_fourth_slot(const struct ci_search *s, const struct inside *now)
+{
+    for (uint32_t wide = 0; wide < s->want->ci_count; wide++)
+        for (uint32_t next = 0; next < s->want->ci_count; next++)
+            if (s->want->cis[wide].slices == 3 && s->starts[next] == s->starts[wide] + 3)
+                return !is_kept(s, now, wide) || !is_kept(s, now, next);
+    return false;
+}
+
+static bool is_better_inside(const struct inside *a, const struct inside *b)
+{
+    if (a->busy_lost != b->busy_lost)
+        return a->busy_lost < b->busy_lost;
+    if (a->doubtful != b->doubtful)
+        return b->doubtful;
+    return a->destroyed < b->destroyed;
+}
+
 static void compare_cis(struct ci_search *s)
 {
     struct inside now = { .fits = true };
@@ -65,10 +96,9 @@ static void compare_cis(struct ci_search *s)
         now.busy_lost += lost && ci->busy;
         now.destroyed += lost && !ci->busy;
     }
-    struct inside *best = s->best;
-    if (!best->fits || now.busy_lost < best->busy_lost ||
-        (now.busy_lost == best->busy_lost && now.destroyed < best->destroyed))
-        *best = now;
+    now.doubtful = needs_fourth_slot(s, &now);
+    if (!s->best->fits || is_better_inside(&now, s->best))
+        *s->best = now;
 }
 
 static void place_cis(struct ci_search *s, uint32_t i)

@@ -5,7 +5,8 @@
  * by these criteria, in order: fewest desired instances omitted (none, unless omission is allowed);
  * fewest busy slices lost; fewest idle slices destroyed; fewest of those re-created elsewhere; most
  * room for future instances (occupancy_free_placements); lowest positions. The order of the input
- * never affects the result.
+ * never affects the result. Within a GPU instance, the slot behind a compute instance of three slices
+ * is the last resort before a busy slice is lost, because not every GPU leaves that slot free.
  *
  * The solver does not refuse to destroy busy slices; it reports them. Because the best arrangement
  * loses as few as possible, they tell the caller which holders block the layout.

@@ -277,6 +277,12 @@ static nvmlReturn_t query_ci(const struct step_context *w, nvmlComputeInstance_t
                                                  : NVML_ERROR_FUNCTION_NOT_FOUND;
 }
 
+/* Is it a compute instance of three slices at slot 0, or the one that would follow that? */
+static bool may_meet_fourth_slot(const struct mig_step *s)
+{
+    return s->ci_start == 3 || (s->ci_start == 0 && s->ci_slices == 3);
+}
+
 static int create_ci(struct step_context *w, struct err *e)
 {
     struct gi_search existing;
@@ -297,6 +303,9 @@ static int create_ci(struct step_context *w, struct err *e)
     while (driver_should_retry(r, &tries));
     if (r == NVML_ERROR_INVALID_ARGUMENT)
         return refuse_with_text(w, -ENOTSUP, e, "the GPU instance does not support this placement");
+    if (r == NVML_ERROR_IN_USE && may_meet_fourth_slot(&w->s))
+        return refuse_with_text(w, -ENOSPC, e,
+                                "its place is taken; on some GPUs a 3c takes as much room as a 4c");
     if (r != NVML_SUCCESS)
         return refuse_for(w, r, w->s.gi, e);
     if (read_back_ci(w, ci))

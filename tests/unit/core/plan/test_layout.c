@@ -166,6 +166,12 @@ static void parts_share_a_gpu_instance(void **state)
     becomes(c, "slices: {1c.3g.40gb: 3}", "1c.3g.40gb@4.0 1c.3g.40gb@4.1 1c.3g.40gb@4.2");
     becomes(c, "slices: {1c.3g.40gb: 2, 2c.3g.40gb: 2}",
             "2c.3g.40gb@0.0 1c.3g.40gb@0.2 2c.3g.40gb@4.0 1c.3g.40gb@4.2");
+    /* Three slices may take four slots, so the fourth is the last resort. */
+    becomes(c, "slices: {3c.7g.80gb: 1, 1c.7g.80gb: 1}", "3c.7g.80gb@0.0 1c.7g.80gb@0.4");
+    becomes(c, "slices: {3c.7g.80gb: 1, 2c.7g.80gb: 1, 1c.7g.80gb: 2}",
+            "3c.7g.80gb@0.4 2c.7g.80gb@0.0 1c.7g.80gb@0.2 1c.7g.80gb@0.3");
+    becomes(c, "slices: {3c.7g.80gb: 2, 1c.7g.80gb: 1}",
+            "3c.7g.80gb@0.0 3c.7g.80gb@0.4 1c.7g.80gb@0.3");
     becomes(c, "slices: [1c.4g.40gb@0.3, 2c.4g.40gb@0.0]", "2c.4g.40gb@0.0 1c.4g.40gb@0.3");
     refuses(c, "slices: [2c.3g.40gb@0.0, 2c.3g.40gb@0.0]", LAYOUT_INVALID,
             "the compute instances of 3g.40gb@0 do not fit into it together", "");
