@@ -3360,6 +3360,7 @@ components:
         jpegs: {type: integer, nullable: true}
         ofas: {type: integer, nullable: true}
         reserved_bytes: {type: integer, nullable: true}
+        no_own_memory: {type: boolean, description: "Present if the driver shows that the GPU uses the machine's memory"}
         brand: {type: integer, nullable: true}
         cores_per_sm: {type: integer, nullable: true}
         clock_idle_mhz: {type: integer, nullable: true}
@@ -3411,6 +3412,7 @@ components:
         laid_out: {type: boolean, description: The slices belong to a persistent layout. Jobs use them but do not change them}
         no_turn: {type: boolean, description: "The MIG mode can change only with a reboot. Until then, the GPU serves jobs in its current mode"}
         slices_fixed: {type: boolean, description: "Only the MIG devices can be listed. They cannot be changed, and their placements are inferred"}
+        mem_is_numa: {type: boolean, description: "Present if the driver says that Linux manages the GPU's memory as a NUMA node"}
         mem_unattributed: {type: boolean, description: "Memory can be in use without a listed process (NUMA GPU, container or WSL2)"}
         switch_since_boot_us: {type: integer, description: "Present while another process changes the MIG mode or resets the GPU: when that began, in microseconds since the boot"}
         vgpu_guest: {type: boolean, description: Present inside a VM whose GPU is a vGPU}

@@ -324,7 +324,10 @@ static int put_information(int root, const struct sim_gpu *c, const struct sim_g
     auto_free char *bdf = bdf_of(c);
     auto_free char *dir = text_fmt("proc/driver/nvidia/gpus/%s", bdf);
     auto_free char *path = text_fmt("%s/information", dir);
+    auto_free char *numa = text_fmt("%s/numa_status", dir);
     int rc = make_dirs(root, dir, e);
+    if (rc >= 0 && b->memory_kind == SIM_MEMORY_NUMA)
+        rc = put(root, numa, 0444, "Status:    online\n", e);
     return rc < 0 ? rc
                   : putf(root, path, 0444, e,
                          "Model: \t\t %s\nIRQ:   \t\t %" PRIu32 "\nGPU UUID: \t %s\n"

@@ -6,7 +6,6 @@
 #include "base/macros.h"
 #include "base/text.h"
 
-/* Older drivers cannot report that a GPU is a NUMA node. */
 bool gpu_name_is_coherent(const char *name)
 {
     static const char *const coherent[] = { "GH200", "GB200", "GB300", "GB10" };
@@ -16,10 +15,14 @@ bool gpu_name_is_coherent(const char *name)
     return false;
 }
 
+bool gpu_memory_is_ram(const struct gpu *c)
+{
+    return c->mem_is_numa || c->gpu_model.no_own_memory || gpu_name_is_coherent(c->gpu_model.name);
+}
+
 bool gpu_memory_attributable(const struct gpu *c)
 {
-    return !gpu_name_is_coherent(c->gpu_model.name) && c->known & KNOWN_PROCESSES &&
-           !c->mem_unattributed;
+    return !gpu_memory_is_ram(c) && c->known & KNOWN_PROCESSES && !c->mem_unattributed;
 }
 
 void gpu_done(struct gpu *c)

@@ -169,6 +169,7 @@ struct gpu {
     enum mig_obstacle mig_obstacle;
     /* Only its MIG devices can be listed: they cannot be changed, and placements are inferred. */
     bool slices_fixed;
+    bool mem_is_numa;      /* the driver says that its memory is a NUMA node */
     bool mem_unattributed; /* see gpu_memory_attributable */
     unsigned int known;    /* enum gpu_known_field bits */
     uint64_t mem_total_bytes, mem_used_bytes;
@@ -195,7 +196,9 @@ struct gpu {
  * the GPU are invisible (containers, WSL2).
  */
 bool gpu_memory_attributable(const struct gpu *c);
-/* Whether the text names a model whose memory Linux can manage as RAM. */
+/* Whether Linux manages its memory as RAM, so that the memory in use includes cached pages. */
+bool gpu_memory_is_ram(const struct gpu *c);
+/* Whether the text names such a model. Only for drivers that cannot report it. */
 bool gpu_name_is_coherent(const char *name);
 
 /* The PCIe distance assumed for two GPUs whose link is unknown. */

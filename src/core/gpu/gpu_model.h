@@ -73,6 +73,7 @@ struct gpu_model {
     uint32_t units;     /* memory units; 0 without MIG support */
     uint32_t slices;    /* compute slices in MIG mode */
     uint64_t mem_bytes; /* total memory */
+    bool no_own_memory; /* as the driver shows; see core/gpu/unified_memory.h */
     uint32_t sms;       /* multiprocessors of the whole GPU; 0: not reported */
     uint32_t profile_count;
     struct profile profiles[GPU_MODEL_PROFILES_MAX];

@@ -6,7 +6,8 @@
 bool gpu_model_is_unified(const struct gpu_model *b)
 {
     const char *at = strstr(b->name, "GB10");
-    return at && !isdigit((unsigned char)at[strlen("GB10")]); /* GB100 is the B200's chip */
+    bool named = at && !isdigit((unsigned char)at[strlen("GB10")]); /* GB100 is the B200's chip */
+    return b->no_own_memory || named;
 }
 
 uint64_t unified_budget_bytes(const struct inventory *inv)

@@ -2,8 +2,9 @@
  * unified_memory.h - GPUs that have no memory of their own and use the machine's (GB10 in DGX
  * Spark).
  *
- * They are recognized by model, never by a failed memory query: a discrete GPU can refuse that
- * too. GH200 and GB200 have their own memory and are not unified in this sense.
+ * The driver supports neither the memory query nor a memory clock for them. The failed query alone
+ * is no evidence, since a discrete GPU can refuse it too. The GB10 is also known by its name. GH200
+ * and GB200 have their own memory and are not unified in this sense.
  */
 #ifndef DIVVY_CORE_GPU_UNIFIED_MEMORY_H
 #define DIVVY_CORE_GPU_UNIFIED_MEMORY_H

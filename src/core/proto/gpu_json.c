@@ -161,6 +161,7 @@ static const struct json_row gpu_rows[] = {
     { "mig_now", GPU(mig_now) },
     { "mig_pending", GPU(mig_pending) },
     { "slices_fixed", GPU(slices_fixed) },
+    { "mem_is_numa", GPU(mem_is_numa), JSON_OMITTED },
     { "mem_unattributed", GPU(mem_unattributed) },
     { "mig_obstacle", GPU(mig_obstacle), JSON_TOLERANT, JSON_NAMES(obstacle_names) },
     { "temperature_c", GPU(temperature_c), GPU_IF(KNOWN_TEMPERATURE) },

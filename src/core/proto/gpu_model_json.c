@@ -72,6 +72,7 @@ static const struct json_row model_rows[] = {
     { MODEL(units) },
     { MODEL(slices) },
     { "", JSON_GROUP, .rows = figure_rows },
+    { MODEL(no_own_memory), JSON_OMITTED },
     { MODEL(min_driver), JSON_OR_NULL },
     { MODEL(unconfirmed) },
     { "profiles", JSON_ARRAY_AT(struct gpu_model, profiles, profile_count), .rows = profile_rows },

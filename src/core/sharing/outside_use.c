@@ -38,7 +38,7 @@ uint64_t outside_gpu_used_bytes(const struct gpu *c)
     uint64_t sum = 0, reserved = 0;
     for (size_t i = 0; i < c->process_count; i++)
         sum += listed_bytes(&c->processes[i]);
-    if (!(c->known & KNOWN_MEMORY) || gpu_name_is_coherent(c->gpu_model.name))
+    if (!(c->known & KNOWN_MEMORY) || gpu_memory_is_ram(c))
         return sum;
     if (telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, &reserved))
         return c->mem_used_bytes;

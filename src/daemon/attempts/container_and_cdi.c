@@ -1,4 +1,5 @@
 /* Containerized jobs, and the CDI specification for other container runtimes. */
+#include "core/gpu/unified_memory.h"
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -104,11 +105,13 @@ static const struct cdi_facts *driver_files(const struct daemon *d)
 /* CUDA's forward compatibility libraries fail on desktop GPUs, and would bypass the shim. */
 static bool allows_compat(const struct daemon *d, const struct jobdir_spec *s)
 {
-    static const char *const desktop[] = { "GeForce", "RTX", "TITAN", "Quadro", "GB10" };
+    static const char *const desktop[] = { "GeForce", "RTX", "TITAN", "Quadro" };
     for (size_t i = 0; i < s->place.count; i++) {
         const struct gpu_record *g = gpus_find(d, s->place.items[i].gpu_uuid);
+        if (!g || gpu_model_is_unified(&g->last.gpu_model))
+            return false;
         for (size_t k = 0; k < ARRAY_LEN(desktop); k++)
-            if (!g || strstr(g->last.gpu_model.name, desktop[k]))
+            if (strstr(g->last.gpu_model.name, desktop[k]))
                 return false;
     }
     return !s->shim.directory && !s->job.request.mps;

@@ -54,7 +54,7 @@ static bool has_lease_share(const struct inventory_gpu *c)
 
 static bool reports_used_memory(const struct gpu *gpu)
 {
-    if (gpu->mig_now || gpu_name_is_coherent(gpu->gpu_model.name))
+    if (gpu->mig_now || gpu_memory_is_ram(gpu))
         return false;
     return gpu->known & KNOWN_MEMORY;
 }

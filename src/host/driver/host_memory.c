@@ -20,13 +20,16 @@ static char *read_below(DIR *dir, const struct dirent *entry, const char *name)
     return file_read(dirfd(dir), path, FILE_MAX, &text, NULL, NULL) < 0 ? NULL : text;
 }
 
+/* The kernel module has the file numa_status only for a GPU whose memory can be a node. */
 static bool has_coherent_gpu(const char *root)
 {
     auto_free char *path = file_under(root, "/proc/driver/nvidia/gpus");
     auto_dir DIR *dir = opendir(path);
     for (const struct dirent *entry; dir && (entry = readdir(dir));) {
         auto_free char *information = read_below(dir, entry, "information");
-        if (information && gpu_name_is_coherent(information))
+        auto_free char *status = text_fmt("%s/numa_status", entry->d_name);
+        if (faccessat(dirfd(dir), status, F_OK, 0) == 0 ||
+            (information && gpu_name_is_coherent(information)))
             return true;
     }
     return false;

@@ -235,6 +235,17 @@ static bool is_numa_node(const struct library *lib, nvmlDevice_t dev)
     return lib->nvmlDeviceGetNumaNodeId && lib->nvmlDeviceGetNumaNodeId(dev, &node) == NVML_SUCCESS;
 }
 
+/* A discrete GPU may refuse the first query too, but its memory has a clock. */
+static bool has_no_memory(const struct library *lib, nvmlDevice_t dev)
+{
+    nvmlMemory_t memory;
+    unsigned int mhz;
+    if (!lib->nvmlDeviceGetMemoryInfo || !lib->nvmlDeviceGetClockInfo)
+        return false;
+    return lib->nvmlDeviceGetMemoryInfo(dev, &memory) == NVML_ERROR_NOT_SUPPORTED &&
+           lib->nvmlDeviceGetClockInfo(dev, NVML_CLOCK_MEM, &mhz) == NVML_ERROR_NOT_SUPPORTED;
+}
+
 /* The driver may omit the processes of other containers, and under WSL2 those of Windows. */
 static bool has_invisible_users(const struct driver *d)
 {
@@ -270,7 +281,8 @@ static void read_gpu(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, s
     driver_read_telemetry(&d->lib, dev, &k->counters, c);
     driver_query_nvlinks(d, dev, k, c->mig_now);
     set_model_memory(c);
-    c->mem_unattributed = is_numa_node(&d->lib, dev) || has_invisible_users(d);
+    c->mem_is_numa = is_numa_node(&d->lib, dev);
+    c->mem_unattributed = c->mem_is_numa || has_invisible_users(d);
     c->numa_node = k->numa_node;
     if (k->numa_node >= 0)
         c->known |= KNOWN_NUMA;
@@ -286,6 +298,8 @@ static void read_gpu(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, s
         driver_add_activity(d, dev, k, c, clock_now().boot_us);
     if (c->health != GPU_LOST && driver_add_processes(d, dev, c))
         c->known |= KNOWN_PROCESSES;
+    c->gpu_model.no_own_memory =
+        !(c->known & KNOWN_MEMORY) && !c->mig_capable && has_no_memory(&d->lib, dev);
     unified_read_memory(d->driver_root, c);
     driver_read_vgpus(d, dev, k, c);
 }

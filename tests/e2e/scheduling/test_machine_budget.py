@@ -1,6 +1,7 @@
 """Defaults that shrink, unified memory and the limit on long jobs, through the daemon."""
 import pytest
 
+from edited_gpu_model import up_modified
 from host import require
 
 GIB = 1 << 30
@@ -72,3 +73,24 @@ def test_a_long_sweep_leaves_a_gpu_for_short_jobs(box):
     assert "jobs longer than 4h may use 1 GPU in total" in " ".join(divvy.run("why", second).stdout.split())
     divvy.run("change", second, "--time", "4h")
     divvy.wait_state(second, "running")
+
+
+NEW_NAME = {"^name: .*": "name: NVIDIA Graphics Device", "^pci_device: .*": "pci_device: 0x3FFE"}
+
+
+def serve_renamed(box, board, mode):
+    up_modified(box, board, NEW_NAME, "--driver", "580.95.05")
+    box.divvy.configure(f"cards: {{default: {{pool: queue, mode: {mode}}}}}\n")
+
+
+def test_cached_pages_keep_no_job_off_a_numa_gpu_of_any_name(box):
+    serve_renamed(box, "gb200-186gb", "whole")
+    box.machine.sim("fault", "gpu0", "leak:60000")
+    box.divvy.start().wait_state(box.divvy.submit("--gpus", "1", "--", "true"), "completed")
+    assert "of GPU memory as RAM" in box.divvy.run("doctor", check=False).stdout
+
+
+def test_a_gpu_without_memory_of_any_name_shares_the_machines(box):
+    serve_renamed(box, "gb10", "shared")
+    job = box.divvy.start().submit("--gpu-mem", "40G", "--", "divvy-probe", "--mem", "35G")
+    assert box.divvy.wait_state(job, "completed")
