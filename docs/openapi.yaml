@@ -151,6 +151,21 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/reload:
+    get:
+      operationId: getReloadEffect
+      summary: Count the waiting jobs that the active configuration has affected (operators)
+      responses:
+        "200":
+          description: The counts
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [moved_jobs, blocked_jobs]
+                properties:
+                  moved_jobs: {type: integer, description: Jobs that have got another account or QOS since divvyd was started or reloaded}
+                  blocked_jobs: {type: integer, description: Waiting jobs that cannot start until they or the configuration are changed}
+        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: reload
       summary: Reload divvy.yaml (operators)
@@ -2489,6 +2504,7 @@ components:
           enum: [told, no_room, reserved, next, kept, machine_kept, maintenance, held,
                  held_by_owner, held_by_operator, begins, dependency, dependency_any, array,
                  deadline, limit, over_limit, memory, cpus, jobs, memory_never, cpus_never,
+                 not_allowed,
                  headroom, counts_as, may_end_sooner, start_failed, overtime_warning, overtime,
                  memory_asked, cpus_asked, to_start, to_complete, to_fail, to_end, namesake,
                  dropped, no_card, no_card_open, unknown_card, unknown_profile, too_large,
@@ -3223,7 +3239,7 @@ components:
       type: object
       required: [code, text]
       properties:
-        code: {type: string, description: "A stable identifier, such as time_without_unit, one_user_holds_all, class_never_preempted, rule_never_acts, card_differs, monitor_stopped, card_undecided, shim_unavailable, owner_departed, start_failed or config_changed"}
+        code: {type: string, description: "A stable identifier, such as time_without_unit, one_user_holds_all, class_never_preempted, rule_never_acts, card_differs, monitor_stopped, card_undecided, shim_unavailable, owner_departed, start_failed, not_allowed or config_changed"}
         text: {type: string, description: A sentence that includes a recommendation}
     Hold:
       type: object

@@ -32,6 +32,7 @@
 #include "daemon/health/health.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/readmission.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/leases.h"
@@ -294,6 +295,7 @@ static void tick_before_scheduling(struct daemon *d)
         layouts_tick(d);
     vgpus_tick(d);
     cuda_checks_tick(d);
+    readmission_tick(d);
     eligibility_check_times(d);
     start_retries_tick(d);
     maintenance_windows_expire(d);

@@ -335,6 +335,14 @@ static int check_srun(const struct job_spec *s, struct err *e)
     return 0;
 }
 
+void job_spec_forget_defaults(struct job_spec *s)
+{
+    if (s->account_choice == JOB_CHOICE_DEFAULT)
+        free((char *)take_ptr(s->account));
+    if (s->qos_choice == JOB_CHOICE_DEFAULT)
+        free((char *)take_ptr(s->qos));
+}
+
 int job_spec_check(const struct job_spec *s, struct err *e)
 {
     int r = check_label(s->name, JOB_NAME_MAX, "the job's name", e);

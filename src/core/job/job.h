@@ -130,6 +130,13 @@ enum job_hold { JOB_HOLD_NONE = 0, JOB_HOLD_USER, JOB_HOLD_OPERATOR };
 const char *job_hold_name(enum job_hold h); /* "", "user", "operator" */
 int job_hold_parse(const char *word, enum job_hold *ret);
 
+/* How a job got its account, or its QOS. The values are stored. */
+enum job_choice {
+    JOB_CHOICE_UNRECORDED = 0, /* a release up to 0.6 has stored the job */
+    JOB_CHOICE_DEFAULT,        /* its owner named none, so it follows the configuration */
+    JOB_CHOICE_NAMED,
+};
+
 /* Operations on an existing job. */
 enum job_action {
     JOB_ACTION_CANCEL,
@@ -184,6 +191,7 @@ struct job_attrs {
     uint32_t srun_tasks;    /* the command runs once and srun starts this many tasks; 0: no srun */
     uint32_t retries, retried; /* how often it may be rerun after failing, and how often it was */
     uint32_t max_failures;     /* it is held after so many failures in its sweep; 0: never */
+    uint32_t account_choice, qos_choice; /* enum job_choice */
     uint32_t array_index;
     uint64_t copy_of;       /* the job or array that it was resubmitted from; 0: none */
     uint64_t rerun_id;      /* it did not complete, and that copy is its next run; 0: none */
@@ -217,6 +225,8 @@ struct job_attrs {
     bool soft_time;          /* it has no --time, and may run beyond its nominal length */
     bool soft_mem;           /* in views: mem_bytes applies only while the host is short of RAM */
     bool passed_reservation; /* it yields to that in overtime (daemon/queue/overtime.h) */
+    bool access_refused;  /* its owner may not use its account or QOS (daemon/jobs/readmission.h) */
+    bool limit_granted;   /* an operator has extended it beyond the longest time limit */
     bool may_have_run;    /* it was pending in a restored database, so it appends to its output */
     bool held_by_restore; /* its hold is that of daemon/jobs/unknown_result.h */
     bool fails_fast;      /* its submitter waits for it, so it does not wait for its directory */
@@ -345,6 +355,8 @@ enum job_notify_flags {
 int job_notify_flags(const struct job_spec *s);
 
 void job_spec_done(struct job_spec *s);
+/* Removes an account or QOS that the owner did not name, so that it is resolved again. */
+void job_spec_forget_defaults(struct job_spec *s);
 /* Validates sizes, UTF-8, required fields and the GPU request. Returns a negative errno. */
 int job_spec_check(const struct job_spec *s, struct err *e);
 

@@ -232,6 +232,7 @@ enum reason_code {
     REASON_OVERTIME_WARNING, /* until: it may be stopped from then on */
     REASON_OVERTIME,         /* job, user: it was stopped for that job; 0: for maintenance */
     REASON_MAY_END_SOONER,   /* job: the start time assumes that this job uses all of max_time */
+    REASON_NOT_ALLOWED,      /* text: why the configuration in force refuses a waiting job */
     REASON_CODES,
 };
 

@@ -64,6 +64,12 @@ static json_t *apply_params(struct job_spec *s, uint32_t index)
     return values;
 }
 
+static void replace_text(const char **text, const char *by)
+{
+    free((char *)*text);
+    *text = text_dup(by);
+}
+
 static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
 {
     struct daemon *d = j->daemon;
@@ -77,6 +83,8 @@ static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
         return r;
     s->job.request =
         j->request; /* the stored spec is shared by the array's tasks and may have changed */
+    replace_text(&s->job.account, j->account);
+    replace_text(&s->job.qos, j->qos[0] ? j->qos : NULL);
     s->job.mem_bytes = j->mem_bytes;
     s->job.cpu_milli = j->cpu_milli;
     recover_note_membership(j, &s->job);

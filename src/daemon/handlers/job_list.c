@@ -104,6 +104,8 @@ static bool have_same_hold(const struct job *a, const struct job *b)
 
 static bool have_same_conditions(const struct job *a, const struct job *b)
 {
+    if (a->refusal != b->refusal)
+        return false;
     return a->waits == b->waits && a->blocked == b->blocked && a->retry_delayed == b->retry_delayed;
 }
 

@@ -23,6 +23,7 @@
 #include "daemon/unmanaged/unmanaged.h"
 #include "daemon/housekeeping/housekeeping.h"
 #include "core/metrics/dcgm.h"
+#include "daemon/jobs/readmission.h"
 #include "daemon/jobs/start_retries.h"
 
 static void add_disk_warning(const struct daemon *d, struct config_warnings *ret)
@@ -86,6 +87,7 @@ void status_warnings_collect(const struct daemon *d, struct config_warnings *ret
     services_add_warnings(d, ret);
     bookings_add_warnings(d, ret);
     start_retries_add_warnings(d, ret);
+    readmission_add_warning(d, ret);
 }
 
 void status_warnings_log(const struct config_warnings *r)

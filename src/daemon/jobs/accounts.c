@@ -193,8 +193,7 @@ int account_of(struct daemon *d, const struct api_caller *who, const char *named
     return r < 0 ? r : account_of_user(d, who, user_name(d, who->uid), named, ret, e);
 }
 
-/* `is_operator` is unset for the owner of a job that somebody else changes. */
-static bool has_operator_rights(struct daemon *d, const struct api_caller *who)
+bool account_has_operator_rights(struct daemon *d, const struct api_caller *who)
 {
     if (who->is_operator || who->uid == 0 || who->uid == geteuid())
         return true;
@@ -206,7 +205,7 @@ static bool lacks_own_account(struct daemon *d, const struct api_caller *who, co
 {
     if (!d->config.account_count || divvyd_config_account(&d->config, user))
         return false;
-    return !has_operator_rights(d, who);
+    return !account_has_operator_rights(d, who);
 }
 
 int account_of_user(struct daemon *d, const struct api_caller *who, const char *user,

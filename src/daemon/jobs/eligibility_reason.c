@@ -95,7 +95,11 @@ bool eligibility_reason(const struct job *j, struct reason *ret)
     if (j->state != JOB_PENDING || (!j->blocked && !j->daemon->paused))
         return false;
     ret->count = 0;
-    if (j->retry_delayed && !j->hold) {
+    if (j->refusal && !j->hold) {
+        struct reason_clause c = { .code = REASON_NOT_ALLOWED };
+        text_fit(c.text, sizeof c.text, j->refusal);
+        reason_add(ret, &c);
+    } else if (j->retry_delayed && !j->hold) {
         struct reason_clause c = start_retries_clause(j);
         reason_add(ret, &c);
     } else if (!j->blocked) {

@@ -24,6 +24,15 @@ struct job_storage {
     union job_slot *free;
 };
 
+struct readmission {
+    bool all_due, some_due; /* `some`: the jobs with needs_readmission */
+    bool delayed;           /* see readmission_is_delayed */
+    bool has_refused;       /* false: no job has a `refusal` */
+    uint64_t users_version; /* at the latest check */
+    int64_t retry_boot_us;  /* for the jobs whose lookup has failed; 0: there are none */
+    uint64_t moved;
+};
+
 struct jobs {
     struct job_storage storage;
     struct map all;     /* id -> struct job */
@@ -52,6 +61,7 @@ struct jobs {
     struct map hook_queues;     /* uid -> struct hook_queue */
     struct map param_owners;    /* set of the users who have had parameters or a batch file */
     struct job_log log;
+    struct readmission readmission;
 };
 
 /* ---- jobs.c ---- */
@@ -88,10 +98,10 @@ void hook_request_slot(struct job *j);
 
 void start_retries_done(struct jobs *all);
 
-/* A job that is held, or waits for its next try or for `aftercorr`, leaves its slot to others. */
+/* A held or refused job, or one that awaits its next try or `aftercorr`, gives up its slot. */
 static inline bool job_is_set_aside(const struct job *j)
 {
-    return j->hold || j->retry_delayed || j->awaits_peer;
+    return j->hold || j->refusal || j->retry_delayed || j->awaits_peer;
 }
 
 /* ---- tcp_ports.c ---- */

@@ -11,6 +11,7 @@
 #include "core/sched/extension/time_extension.h"
 #include "core/sched/order/next_job.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/readmission.h"
 #include "daemon/users/users.h"
 
 #include "daemon/store/job_update.h"
@@ -37,6 +38,9 @@ static struct job_attrs changed(const struct job *j, const struct job_spec *s)
     job_fields_copy_changeable(&f, &s->facts);
     f.account = intern(j->daemon, s->account);
     f.qos = intern(j->daemon, s->qos);
+    f.account_choice = s->account_choice;
+    f.qos_choice = s->qos_choice;
+    f.access_refused = f.limit_granted = false;
     f.request = s->request;
     f.srun_tasks = s->srun_tasks; /* it follows the request */
     f.nominal_us = s->nominal_us; /* these follow the time limit */
@@ -66,6 +70,8 @@ int job_change(struct job *j, const struct job_spec *s, struct err *e)
     j->notify_flags = (uint8_t)job_notify_flags(s);
     j->expected_wall_us = 0;
     job_counts_add(j);
+    if (j->refusal) /* lifting that also returns its array slot */
+        readmission_request(j);
     api_job_changed(d->api, j->id);
     return 0;
 }

@@ -11,6 +11,7 @@
 #include "core/sched/spare/spare_demand.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/auto_sizing.h"
+#include "daemon/jobs/readmission.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/users/users.h"
@@ -275,6 +276,7 @@ int jobs_load(struct daemon *d, struct err *e)
         r = load_recent_jobs(d, e);
     if (r == 0)
         r = load_share_records(d, e);
+    readmission_request_all(d);
     gpus_changed(d);
     return r;
 }
@@ -485,6 +487,7 @@ static void propagate_state(struct job *j)
 {
     if (j->state == JOB_PENDING) {
         j->daemon->jobs->auto_sized_for = 0;
+        readmission_request(j);
         eligibility_on_hold_change(j);
     } else if (j->state == JOB_RUNNING || job_state_ended(j->state)) {
         eligibility_on_state_change(j);

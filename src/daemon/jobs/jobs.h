@@ -162,19 +162,21 @@ struct eligibility {
 struct job {
     JOB_ATTRS; /* user, account and qos are interned, the name is owned */
     struct daemon *daemon;
-    char *reason;              /* owned, or NULL */
-    json_t *why;               /* the reason in reason_to_json format; owned; NULL: text only */
-    double charged_gpu_us;     /* usage of earlier attempts at load time */
-    int64_t expected_wall_us;  /* first announced start estimate; 0: none */
-    struct eligibility *waits; /* or NULL */
-    bool blocked;              /* not eligible for scheduling (eligibility.c) */
-    bool hook_slot : 1;        /* a notification command that may run (sweeps.c) */
-    bool slot : 1;             /* holds one of its array's running slots */
-    bool retry_delayed : 1;    /* waits for its next try to start (start_retries.h) */
-    bool awaits_peer : 1;      /* its `aftercorr` is not met yet (corresponding_tasks.c) */
-    bool owner_named;          /* its request in the scheduler has an `owner` */
-    bool todo;                 /* has deferred actions to run after the commit */
-    uint8_t notify_flags;      /* bits of enum job_notify_flags */
+    char *reason;               /* owned, or NULL */
+    json_t *why;                /* the reason in reason_to_json format; owned; NULL: text only */
+    double charged_gpu_us;      /* usage of earlier attempts at load time */
+    int64_t expected_wall_us;   /* first announced start estimate; 0: none */
+    struct eligibility *waits;  /* or NULL */
+    const char *refusal;        /* why it may not start (readmission.h); interned, or NULL */
+    bool blocked;               /* not eligible for scheduling (eligibility.c) */
+    bool hook_slot : 1;         /* a notification command that may run (sweeps.c) */
+    bool slot : 1;              /* holds one of its array's running slots */
+    bool retry_delayed : 1;     /* waits for its next try to start (start_retries.h) */
+    bool awaits_peer : 1;       /* its `aftercorr` is not met yet (corresponding_tasks.c) */
+    bool needs_readmission : 1; /* see readmission_request */
+    bool owner_named;           /* its request in the scheduler has an `owner` */
+    bool todo;                  /* has deferred actions to run after the commit */
+    uint8_t notify_flags;       /* bits of enum job_notify_flags */
     enum job_state verdict;
     uint32_t attempts;       /* number of the latest attempt */
     uint32_t leftover;       /* after the commit: remove this attempt's directory; 0: none */
@@ -450,6 +452,8 @@ int account_of(struct daemon *d, const struct api_caller *who, const char *named
 /* The same for a user whom divvyd may never have looked up. */
 int account_of_user(struct daemon *d, const struct api_caller *who, const char *user,
                     const char *named, const char **ret, struct err *e);
+/* True for an operator, also if `is_operator` is unset, as for the owner of a stored job. */
+bool account_has_operator_rights(struct daemon *d, const struct api_caller *who);
 /* Resolves the QOS, `named` or the default, and checks that the caller may use it. Interned. */
 int qos_resolve(struct daemon *d, const struct api_caller *who, const char *account,
                 const char *named, const char **ret, struct err *e);

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "daemon/jobs/changed_by.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/readmission.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/jobs/unknown_result.h"
 #include "daemon/jobs/start_retries.h"
@@ -81,6 +82,7 @@ static int release(struct job *j, const struct api_caller *who, struct err *e)
     if (j->hold == JOB_HOLD_OPERATOR && !who->is_operator)
         return err_set(e, -EPERM, "job %s is held by an operator; only operators can release it",
                        job_label(&j->facts).text);
+    readmission_request(j);
     int r = set_hold(j, JOB_HOLD_NONE, e);
     if (r == 0 && failed_to_start)
         start_retries_release(j);

@@ -41,6 +41,7 @@ int rerun_read_spec(struct daemon *d, uint64_t id, struct job_spec *ret, struct 
                        id);
     ret->deadline_wall_us = 0;
     ret->hold = JOB_HOLD_NONE;
+    job_spec_forget_defaults(ret);
     return store_each_job(d->store, &(struct job_query){ .id = id, .limit = 1 }, take_soft_time,
                           ret, e);
 }

@@ -13,6 +13,7 @@
 #include "daemon/health/cuda_check.h"
 #include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/readmission.h"
 #include "daemon/jobs/share_bound.h"
 #include "daemon/maintenance/windows.h"
 #include "daemon/queue/mig_advice.h"
@@ -78,6 +79,8 @@ const char *jobs_pause_reason(const struct daemon *d)
         return "the machine is shutting down, or systemd does not respond";
     if (disk_is_full(d->paths.state))
         return "the disk that holds Divvy's database is full; see divvy doctor";
+    if (readmission_is_delayed(d))
+        return "divvyd is looking up the owners of the jobs";
     return cuda_checks_pause_queue(d) ? "divvyd is checking that CUDA starts" : NULL;
 }
 
@@ -86,6 +89,7 @@ static void start_jobs(struct daemon *d)
     struct now now = clock_now();
     uint64_t inventories = gpus_inventory_generation(d);
     (void)gpus_current_inventory(d);
+    readmission_tick(d); /* a job may have been requeued in this round */
     auto_sizing_update_requests(d);
     share_bounds_update(d);
     d->schedule = false;

@@ -281,6 +281,12 @@ static void replace(const char **word, const char *by)
     *word = text_dup(by);
 }
 
+/* A name that was replaced, such as the user's own as an account, stands for the default. */
+static enum job_choice choice_of(const char *named, const char *resolved)
+{
+    return text_same(named, resolved) ? JOB_CHOICE_NAMED : JOB_CHOICE_DEFAULT;
+}
+
 int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec *s, struct err *e)
 {
     const char *account = NULL, *qos = NULL;
@@ -289,6 +295,8 @@ int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec
         r = qos_resolve(d, who, account, s->qos, &qos, e);
     if (r < 0)
         return r;
+    s->account_choice = choice_of(s->account, account);
+    s->qos_choice = choice_of(s->qos, qos);
     replace(&s->account, account);
     replace(&s->qos, qos);
     s->has_params = s->params;

@@ -12,6 +12,7 @@
 #include "daemon/bookings/bookings.h"
 #include "daemon/jobs/changed_by.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/readmission.h"
 #include "daemon/jobs/share_bound.h"
 #include "daemon/queue/corrections.h"
 #include "daemon/queue/mig_advice.h"
@@ -65,15 +66,24 @@ static int read_spec(struct daemon *d, uint64_t id, struct job_spec *ret, struct
     return 0;
 }
 
+/* The stored spec has the account and QOS that the job got, which may since have changed. */
+static void ask_as_before(struct job_spec *s, const struct job *j)
+{
+    replace(&s->account, text_dup(j->account));
+    replace(&s->qos, text_dup(j->qos[0] ? j->qos : NULL));
+    s->account_choice = j->account_choice;
+    s->qos_choice = j->qos_choice;
+    job_spec_forget_defaults(s);
+}
+
 /* Applies the owner's permissions, whoever makes the request. */
 static int check(struct daemon *d, const struct job *j, const struct api_caller *who,
                  struct job_spec *s, struct err *e)
 {
-    auto_free gid_t *groups = NULL;
-    struct api_caller owner = { .uid = j->uid, .gid = j->gid };
-    int r = store_job_groups(d->store, j->id, &groups, &owner.group_count, e);
-    owner.groups = groups;
-    owner.is_operator = who->is_operator && who->uid == j->uid;
+    struct api_caller owner = { .groups = NULL };
+    int r = readmission_owner(j, &owner, e);
+    auto_free gid_t *groups = owner.groups;
+    owner.is_operator |= who->is_operator && who->uid == j->uid;
     if (r == 0)
         r = eligibility_check_cycle(d, j->array_id ? j->array_id : j->id, s, e);
     return r < 0 ? r : submit_check(d, &owner, s, e);
@@ -121,6 +131,7 @@ static int change_waiting(struct daemon *d, const struct api_caller *who, uint64
     /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the caller found a pending job */
     const struct job *pending = l.jobs[0];
     old.max_failures = pending->max_failures; /* the last task may have missed a change */
+    ask_as_before(&old, pending);
     if (pending->soft_time)
         old.limit_us = 0; /* it follows the job's account, QOS and deadline */
     else if (!old.limit_us && !pending->ends_with_booking)
@@ -248,6 +259,8 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
         return r;
     j->ends_with_booking = j->soft_time = false; /* it has its own time limit now */
     j->nominal_us = 0;
+    if (who->is_operator)
+        j->limit_granted = readmission_is_too_long(j, limit_us);
     share_bound_on_new_limit(j, limit_us);
     r = job_set_limit(j, limit_us, e);
     return r < 0 ? r : job_record_change(&j, 1, who->uid, change, e);

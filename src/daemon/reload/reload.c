@@ -13,6 +13,7 @@
 #include "base/parse/text_file.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/daemon.h"
+#include "daemon/jobs/readmission.h"
 #include "daemon/sharing/timeslice_setting.h"
 #include "daemon/unmanaged/unmanaged.h"
 
@@ -207,6 +208,7 @@ static int reload_request(struct daemon *d, struct err *e)
     if (r == 0 && !s->pending && same(&file, &s->active)) {
         log_line(LOG_NOTE, "nothing to reload: %s is unchanged", d->paths.config);
         timeslices_reapply(d);
+        readmission_request_all(d);   /* the members of a group may have changed */
         unmanaged_end_quiet_times(d); /* as the reload of a changed file does */
         return 0;
     }
@@ -279,7 +281,20 @@ static int post_reload(struct daemon *d, struct route_call *c, struct err *e)
     return r < 0 ? r : route_reply(c, json_pack("{sb}", "changed", r));
 }
 
+static int get_effect(struct daemon *d, struct route_call *c, struct err *e)
+{
+    if (!c->who->is_operator)
+        return err_set(e, -EPERM, "only operators may count the jobs that a reload has affected");
+    readmission_tick(d); /* the request may precede the loop's turn */
+    struct readmission_counts counts = readmission_count(d);
+    json_t *j = json_object();
+    json_put_u64(j, "moved_jobs", counts.moved);
+    json_put_u64(j, "blocked_jobs", counts.blocked);
+    return commit_defer_json(d, c->req, j);
+}
+
 const struct api_route reload_routes[] = {
+    { "GET", "/v1/reload", ROUTE_ANYBODY, get_effect },
     { "POST", "/v1/reload", ROUTE_ANYBODY, post_reload },
     { NULL },
 };

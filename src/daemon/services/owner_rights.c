@@ -25,12 +25,17 @@ int service_owner_identity(const struct service *s, struct api_caller *ret, stru
 }
 
 /* A submission repeats this. -EIO only means that the directory does not respond. */
-static int check_account(const struct service *s, const struct api_caller *who, struct err *e)
+static int check_account(struct service *s, const struct api_caller *who, struct err *e)
 {
     const char *account = NULL, *qos = NULL;
     int r = account_of(s->daemon, who, s->spec.job.account, &account, e);
     if (r == 0)
         r = qos_resolve(s->daemon, who, account, s->spec.job.qos, &qos, e);
+    if (r == 0 && !(text_same(account, s->account) && text_same(qos, s->qos))) {
+        text_fit(s->account, sizeof s->account, account); /* for kept places and the schedule */
+        text_fit(s->qos, sizeof s->qos, qos);
+        service_mark_changed(s);
+    }
     return r == -EIO ? 0 : r;
 }
 

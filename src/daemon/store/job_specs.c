@@ -74,12 +74,14 @@ static int read_spec(const char *text, struct job_spec *ret, struct err *e)
     return job_rows_read_spec(text, &json, e) < 0 ? -EILSEQ : job_spec_from_json(json, ret, e);
 }
 
-static uint32_t read_max_failures(const char *facts)
+static void read_facts(const char *facts, struct job_spec *spec)
 {
     struct job_attrs attrs = { .id = 0 };
     auto_json json_t *why = NULL;
     (void)job_rows_read_attrs(facts, &attrs, &why, NULL); /* readers of that row report damage */
-    return attrs.max_failures;
+    spec->max_failures = attrs.max_failures;
+    spec->account_choice = attrs.account_choice;
+    spec->qos_choice = attrs.qos_choice;
 }
 
 /* A change reaches only the pending tasks of an array, so the last task's facts stand for it. */
@@ -106,7 +108,7 @@ int store_job_spec(struct store *s, uint64_t id, struct job_spec *ret, struct er
     const char *env = query_blob(&q, &len);
     strv_free(spec.env);
     spec.env = env ? environment_split(env, len) : NULL;
-    spec.max_failures = read_max_failures(query_text(&q));
+    read_facts(query_text(&q), &spec);
     *ret = spec;
     return 0;
 }

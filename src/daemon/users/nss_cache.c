@@ -156,6 +156,22 @@ bool nss_cache_is_unlisted(struct nss_cache *d, uint32_t uid, uint32_t gid, stru
     return unlisted;
 }
 
+enum nss_listing nss_cache_listing(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now)
+{
+    bool unlisted = nss_cache_is_unlisted(d, uid, gid, now, NULL);
+    const struct nss_entry *f = member_entry(d, uid);
+    if (f->learnt_boot_us == INT64_MIN)
+        return LISTING_UNANSWERED;
+    for (uint32_t i = 0; f->state == LOOKUP_FOUND && i < f->member->count; i++) {
+        if (f->member->gids[i] != gid)
+            continue;
+        if (unlisted)
+            return LISTING_NO;
+        return f->member->listed[i] ? LISTING_YES : LISTING_UNANSWERED;
+    }
+    return LISTING_NO_RECORD;
+}
+
 static bool is_queued(const struct nss_cache *d, const struct nss_entry *f)
 {
     return f->next || d->last == f;
@@ -207,11 +223,13 @@ static bool learn_member(struct nss_entry *f, const struct nss_member *got)
 {
     struct nss_member *m = f->member;
     bool changed = memcmp(m->unlisted, got->unlisted, sizeof m->unlisted) != 0 ||
+                   memcmp(m->listed, got->listed, sizeof m->listed) != 0 ||
                    m->primary_gid != got->primary_gid;
     if (got->count < m->count) /* groups were added during the lookup */
         f->learnt_boot_us = INT64_MIN;
     m->primary_gid = got->primary_gid;
     memcpy(m->unlisted, got->unlisted, sizeof m->unlisted);
+    memcpy(m->listed, got->listed, sizeof m->listed);
     return changed;
 }
 

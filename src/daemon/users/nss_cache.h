@@ -77,6 +77,15 @@ struct nss_entry *nss_cache_group(struct nss_cache *d, const char *name, struct 
 bool nss_cache_is_unlisted(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now,
                            uint32_t *ret_primary_gid);
 
+enum nss_listing {
+    LISTING_UNANSWERED = 0, /* since this divvyd started, or in the latest lookup */
+    LISTING_YES,
+    LISTING_NO,
+    LISTING_NO_RECORD, /* the directory has no such user, or there are too many groups to ask */
+};
+/* Like nss_cache_is_unlisted, but it also tells a listed user from a missing answer. */
+enum nss_listing nss_cache_listing(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now);
+
 /* Can the entry be used now? False: its lookup is worth waiting for, so retry shortly. */
 bool nss_entry_is_resolved(struct nss_cache *d, struct nss_entry *f, struct now now);
 

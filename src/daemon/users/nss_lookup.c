@@ -130,6 +130,7 @@ static void check_groups(const char *user, struct nss_member *m)
         int k = 0;
         while (k < count && listed[k] != m->gids[i])
             k++;
+        m->listed[i] = k < count;
         m->unlisted[i] = k == count && (m->unlisted[i] || directory_answers_for(m->gids[i]));
     }
 }

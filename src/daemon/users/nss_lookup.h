@@ -44,6 +44,7 @@ struct nss_member {
     uint32_t count;
     uint32_t gids[LOOKUP_GROUPS_MAX];
     bool unlisted[LOOKUP_GROUPS_MAX];
+    bool listed[LOOKUP_GROUPS_MAX]; /* by the latest lookup; neither: the directory did not say */
 };
 
 struct nss_lookup {

@@ -29,6 +29,7 @@ struct user_resolver {
     char **groups;    /* the groups named in divvy.yaml */
     char *trouble;    /* the logged lookup error, or NULL */
     struct map words; /* interned */
+    uint64_t version; /* see users_version */
 };
 
 /* ---- queries ---- */
@@ -171,6 +172,35 @@ struct api_caller users_presumed_identity(struct daemon *d, uid_t uid)
     return users_current_identity(d, &all);
 }
 
+int users_owner_identity(struct daemon *d, const struct api_caller *stored, struct api_caller *ret)
+{
+    struct user_resolver *p = d->users;
+    struct now now = clock_now();
+    int r = 0;
+    gid_t gid;
+    *ret = (struct api_caller){ .uid = stored->uid, .gid = NO_GROUP };
+    ret->groups = mem_new((strv_count(p->groups) + 1) * sizeof *ret->groups);
+    for (char **name = p->groups; name && *name; name++) {
+        if (!users_group_id(d, *name, &gid))
+            continue;
+        enum nss_listing listing = is_own_user(stored->uid)
+                                       ? LISTING_NO_RECORD
+                                       : nss_cache_listing(&p->directory, stored->uid, gid, now);
+        bool had = users_in_group(d, stored, *name) == MEMBER_YES;
+        if (listing == LISTING_YES || (had && listing != LISTING_NO))
+            ret->groups[ret->group_count++] = gid;
+        if (listing == LISTING_UNANSWERED)
+            r = -EIO;
+    }
+    nss_workers_run(&p->workers);
+    return r;
+}
+
+uint64_t users_version(const struct daemon *d)
+{
+    return d->users->version;
+}
+
 static bool is_awaited(const struct nss_entry *f, int64_t now_us)
 {
     return f && f->wanted_boot_us && !f->silent_boot_us &&
@@ -288,6 +318,8 @@ static void on_answered(void *ctx, const struct nss_lookup *l)
     struct user_resolver *p = ctx;
     struct daemon *d = p->daemon;
     struct now now = clock_now();
+    const struct nss_entry *before = map_get(&p->directory.members, l->number);
+    bool is_first = l->kind == LOOKUP_MEMBER && before && before->learnt_boot_us == INT64_MIN;
     bool value_changed = false;
     struct nss_entry *f = nss_cache_update(&p->directory, l, now, &value_changed);
     if (!f)
@@ -295,6 +327,7 @@ static void on_answered(void *ctx, const struct nss_lookup *l)
     log_availability(p, l);
     if (value_changed)
         changed(d, f);
+    p->version += value_changed || (is_first && !f->silent_boot_us);
     /* A UID that has never had a name is not worth saving. */
     bool known = f->state == LOOKUP_FOUND || f->kind == LOOKUP_GROUP || f->saved_wall_us;
     if (known && (value_changed || f->learnt_wall_us - f->saved_wall_us > SAVE_US))

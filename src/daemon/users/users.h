@@ -48,7 +48,7 @@ enum membership users_in_group(struct daemon *d, const struct api_caller *who, c
 bool users_group_id(struct daemon *d, const char *group, gid_t *ret);
 
 /*
- * ---- owners of services and bookings ----
+ * ---- owners of services, bookings and waiting jobs ----
  *
  * These answer from the cache at once, and refresh it after a minute, so call them regularly. What
  * the directory has not denied still holds. Root and divvyd's own user are never checked.
@@ -71,6 +71,14 @@ struct api_caller users_presumed_identity(struct daemon *d, uid_t uid);
  * them. Returns -EIO while the first answer is worth waiting for, and -ENOENT if there are none.
  */
 int users_listed_groups(struct daemon *d, uid_t uid, gid_t **ret, size_t *ret_count);
+/*
+ * The owner of a waiting job, with only groups that divvy.yaml names: those that the directory lists
+ * the user in, or those of `stored` where it says nothing. Always fills `ret`, whose `groups` the
+ * caller frees. Returns -EIO if an answer is missing.
+ */
+int users_owner_identity(struct daemon *d, const struct api_caller *stored, struct api_caller *ret);
+/* Grows whenever the directory gives an answer that is new. */
+uint64_t users_version(const struct daemon *d);
 /* False while the first lookups of owners since divvyd started are worth waiting for. */
 bool users_owners_resolved(struct daemon *d);
 

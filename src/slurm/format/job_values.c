@@ -113,6 +113,8 @@ static const char *waits_for(enum reason_code code)
         return "Dependency";
     case REASON_ARRAY:
         return "JobArrayTaskLimit";
+    case REASON_NOT_ALLOWED:
+        return "AccountingPolicy";
     case REASON_LIMIT:
     case REASON_HEADROOM:
         return "QOSMaxGRESPerUser";

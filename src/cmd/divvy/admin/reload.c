@@ -2,13 +2,15 @@
 #include "cmd/divvy/admin/reload.h"
 
 #include <errno.h>
+#include <inttypes.h>
 
 #include "base/parse/config_warning.h"
 #include "cmd/divvy/gpus/displaced_bookings.h"
 
 static const char doc[] =
-    "Applies a changed divvy.yaml, as 'systemctl reload divvyd' does. Running jobs continue. If "
-    "the file is invalid, the previous configuration stays in force.";
+    "Applies a changed divvy.yaml, as 'systemctl reload divvyd' does. Running jobs continue, "
+    "and waiting jobs follow the new file. If the file is invalid, the previous configuration "
+    "stays in force.";
 
 const char *daemon_warning(const struct daemon_view *v, const char *code)
 {
@@ -59,6 +61,36 @@ int reload_daemon(const char *root, struct err *e)
     return r;
 }
 
+/* Returns NULL from a divvyd that does not count the affected jobs. */
+static json_t *fetch_effect(const char *root)
+{
+    AUTO_PTR(client_close) struct client *c = NULL;
+    json_t *effect = NULL;
+    if (client_open(root, &c, NULL) < 0 || client_get(c, "/v1/reload", &effect, NULL) < 0)
+        return NULL;
+    return effect;
+}
+
+static void add_effect(struct text *t, const json_t *effect)
+{
+    int64_t moved = json_get_integer(effect, "moved_jobs");
+    int64_t blocked = json_get_integer(effect, "blocked_jobs");
+    if (moved)
+        text_addf(t, "%" PRId64 " waiting job%s moved to another account or QOS\n", moved,
+                  moved == 1 ? "" : "s");
+    if (blocked)
+        text_addf(t,
+                  "%" PRId64 " waiting job%s cannot start under this configuration; divvy queue "
+                  "says why\n",
+                  blocked, blocked == 1 ? "" : "s");
+}
+
+static void copy_count(json_t *to, const json_t *effect, const char *key)
+{
+    if (json_get_integer(effect, key))
+        json_put_i64(to, key, json_get_integer(effect, key));
+}
+
 int subcommand_reload(struct session *s, int argc, char **argv)
 {
     AUTO(text) struct text out = TEXT_INIT;
@@ -68,11 +100,15 @@ int subcommand_reload(struct session *s, int argc, char **argv)
     int r = reload_daemon(s->root, &e);
     if (r < 0)
         return subcommand_fail(s, &e);
+    auto_json json_t *effect = r ? fetch_effect(s->root) : NULL;
     if (s->json) {
         auto_json json_t *j = json_object();
         json_put_bool(j, "changed", r > 0);
+        copy_count(j, effect, "moved_jobs");
+        copy_count(j, effect, "blocked_jobs");
         return subcommand_print_json(j);
     }
     text_add(&out, r ? "configuration reloaded\n" : "configuration unchanged\n");
+    add_effect(&out, effect);
     return subcommand_print(&out);
 }
