@@ -192,6 +192,7 @@ static int read_user_shares(const struct yaml_node *n, const struct field *f, vo
 static const struct field account_fields[] = {
     { "users", field_string_list, AT(users) },
     { "groups", field_string_list, AT(groups) },
+    { "members_only", field_bool, AT(members_only) },
     { "share", read_share, AT(share) },
     { "parent", field_string, AT(parent) },
     { "user_shares", read_user_shares, 0 },
@@ -201,6 +202,14 @@ static const struct field account_fields[] = {
     { NULL },
 };
 #undef AT
+
+bool config_account_has_wildcard(const struct config_account *a)
+{
+    for (size_t i = 0; i < a->users.count; i++)
+        if (strcmp(a->users.words[i], "*") == 0)
+            return true;
+    return false;
+}
 
 static int read_account(const struct yaml_node *n, struct divvyd_config *c, struct err *e)
 {

@@ -42,6 +42,7 @@ struct config_account {
     char *parent;                /* NULL: none */
     struct field_strings users;  /* user names; "*" matches users in no other account */
     struct field_strings groups; /* Unix groups */
+    bool members_only;           /* with "*": members of other accounts cannot select it */
     double share;                /* fair-share weight among its siblings; 0: lowest priority */
     int inside;                  /* enum config_account_order */
     struct config_user_fairshare *user_shares; /* the default weight is 1 */
@@ -70,6 +71,9 @@ field_read_fn config_read_accounts, config_read_qos, config_read_priority_weight
  * the server-wide user_limits allows that, because it applies only while another user waits.
  */
 field_read_fn config_read_limits;
+
+/* True if its users include "*". */
+bool config_account_has_wildcard(const struct config_account *a);
 
 struct divvyd_config;
 void accounts_qos_config_init(struct divvyd_config *c);

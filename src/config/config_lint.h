@@ -28,6 +28,12 @@ void config_lint(const struct divvyd_config *c, uint64_t gpus, struct config_war
 void config_lint_quotas(const struct divvyd_config *c, struct config_warnings *ret);
 
 /*
+ * Adds open_account for each account with "*" in which the members of another account can pass a
+ * limit. That can be intended, so only `divvyd --check` and `divvy doctor` report it.
+ */
+void config_lint_open_accounts(const struct divvyd_config *c, struct config_warnings *ret);
+
+/*
  * If it has the policy that an earlier release wrote, or a part of it, returns the edits that
  * remain to reach the initial policy; else NULL. The caller frees the text.
  */

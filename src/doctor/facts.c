@@ -28,6 +28,7 @@ void facts_done(struct facts *f)
     free(f->config_warning);
     free(f->policy_changes);
     free(f->shim_warning);
+    strv_free(f->open_accounts);
     strv_free(f->departed);
     strv_free(f->failed_starts);
     strv_free(f->daemon_faults);

@@ -115,6 +115,7 @@ struct facts {
     bool jobs_wait;       /* divvyd has pending jobs */
     char *config_warning; /* why divvy.yaml is not in force, or NULL */
     char *policy_changes; /* the edits that update an earlier release's policy, or NULL */
+    char **open_accounts; /* the warnings about accounts in which users can pass a limit */
     enum fact confines;   /* confine_containers; unknown unless Docker's socket exists */
     char *shim_warning;   /* why the CUDA shim is enabled but not used, or NULL */
     char **departed;      /* divvyd's warnings about services and bookings of departed users */

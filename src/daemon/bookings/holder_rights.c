@@ -10,6 +10,19 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/users/users.h"
 
+/* A presumed identity may have too many groups, which closes an account with members_only. */
+static bool may_be_guest(struct daemon *d, const struct booking *b)
+{
+    const char *account = NULL;
+    struct api_caller who;
+    int r = users_owner_identity(d, &(struct api_caller){ .uid = b->uid, .gid = (gid_t)-1 }, &who);
+    auto_free gid_t *groups = who.groups;
+    const struct config_account *a = divvyd_config_account(&d->config, b->account);
+    if (!a || !config_account_has_wildcard(a))
+        return false;
+    return r == -EIO || account_of(d, &who, b->account, &account, NULL) == 0;
+}
+
 /* -EIO only means that the directory does not respond. */
 static int check_weekly_rights(struct daemon *d, const struct booking *b, struct err *e)
 {
@@ -22,7 +35,7 @@ static int check_weekly_rights(struct daemon *d, const struct booking *b, struct
     if (!c->per_user || !c->weekly)
         return err_set(e, -EPERM, "%s may no longer book weekly", b->user);
     int r = account_of(d, &who, b->account, &account, e);
-    return r == -EIO ? 0 : r;
+    return r == -EIO || (r == -EACCES && may_be_guest(d, b)) ? 0 : r;
 }
 
 /* What an operator has booked for a user does not depend on the rights of either. */

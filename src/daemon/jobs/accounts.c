@@ -85,9 +85,24 @@ static int first_account(struct daemon *d, const struct api_caller *who, const c
         }
     }
     for (size_t i = 0; i < d->config.account_count && !*ret; i++)
-        if (has_word(&d->config.accounts[i].users, "*"))
+        if (config_account_has_wildcard(&d->config.accounts[i]))
             *ret = d->config.accounts[i].name;
     return 0;
+}
+
+static enum membership may_select(struct daemon *d, const struct config_account *a,
+                                  const struct api_caller *who, const char *user)
+{
+    const char *usual = NULL;
+    bool has_wildcard = config_account_has_wildcard(a);
+    if (who->is_operator || (has_wildcard && !a->members_only))
+        return MEMBER_YES;
+    enum membership listed = is_member(d, a, who, user);
+    if (listed != MEMBER_NO || !has_wildcard)
+        return listed;
+    if (first_account(d, who, user, &usual, NULL) < 0)
+        return MEMBER_UNKNOWN;
+    return usual == a->name ? MEMBER_YES : MEMBER_NO;
 }
 
 static int named_account(struct daemon *d, const struct api_caller *who, const char *user,
@@ -97,10 +112,13 @@ static int named_account(struct daemon *d, const struct api_caller *who, const c
     if (!a && strcmp(named, user) != 0)
         return err_set(e, -ENOENT, "there is no account '%.64s'; divvy shares lists the accounts",
                        named);
-    bool open = !a || who->is_operator || has_word(&a->users, "*");
-    enum membership is = open ? MEMBER_YES : is_member(d, a, who, user);
+    enum membership is = a ? may_select(d, a, who, user) : MEMBER_YES;
     if (is == MEMBER_UNKNOWN)
         return membership_unknown(d, user, named, e);
+    if (is == MEMBER_NO && config_account_has_wildcard(a))
+        return err_set(e, -EACCES,
+                       "%s is not in the account '%.64s', which is for users who have no other",
+                       user, named);
     if (is == MEMBER_NO)
         return err_set(e, -EACCES, "%s is not in the account '%.64s'", user, named);
     *ret = intern(d, named);

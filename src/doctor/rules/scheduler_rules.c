@@ -180,6 +180,15 @@ static void earlier_policy(const struct facts *f, struct findings *ret)
     finding_next(x, "sudo divvy reload");
 }
 
+static void open_account(const struct facts *f, struct findings *ret)
+{
+    for (char **text = f->open_accounts; text && *text; text++) {
+        struct finding *x = finding_add(ret, "an open account lets users pass a limit");
+        finding_why(x, "In divvy.yaml, %s.", *text);
+        finding_next(x, "sudo divvy reload");
+    }
+}
+
 static void shim_unavailable(const struct facts *f, struct findings *ret)
 {
     if (!f->shim_warning)
@@ -478,6 +487,7 @@ const struct rule scheduler_rules[] = {
     { "crashed", SEVERITY_TROUBLE, crashed },
     { "config-changed", SEVERITY_TROUBLE, config_changed },
     { "earlier-policy", SEVERITY_ADVICE, earlier_policy },
+    { "open-account", SEVERITY_ADVICE, open_account },
     { "shim-unavailable", SEVERITY_TROUBLE, shim_unavailable },
     { "departed-owner", SEVERITY_TROUBLE, departed_owner },
     { "start-failed", SEVERITY_TROUBLE, start_failed },

@@ -570,6 +570,12 @@ static void earlier_policy(struct facts *f, bool wrong)
     f->policy_changes = wrong ? text_dup("set 'gpu_mem: grow'") : NULL;
 }
 
+static void open_account(struct facts *f, bool wrong)
+{
+    if (wrong)
+        strv_add(&f->open_accounts, "members of nlp can pass the limits of their account");
+}
+
 static void shim_unavailable(struct facts *f, bool wrong)
 {
     f->shim_warning = wrong ? text_dup("libcuda.so.1 is missing") : NULL;
@@ -767,6 +773,7 @@ static const struct example {
     { "divvyd-without-driver", divvyd_without_driver },
     { "config-changed", config_changed },
     { "earlier-policy", earlier_policy },
+    { "open-account", open_account },
     { "shim-unavailable", shim_unavailable },
     { "departed-owner", departed_owner },
     { "start-failed", start_failed },

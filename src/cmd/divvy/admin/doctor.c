@@ -156,6 +156,11 @@ static void read_policy(const char *root, struct facts *f)
     if (divvyd_config_read(file, &c, NULL) < 0)
         return;
     f->policy_changes = config_policy_changes(&c);
+    struct config_warnings open = CONFIG_WARNINGS_INIT;
+    config_lint_open_accounts(&c, &open);
+    for (size_t i = 0; i < open.count; i++)
+        strv_add(&f->open_accounts, open.list[i].text);
+    config_warnings_done(&open);
     if (access(c.docker_socket, F_OK) == 0)
         f->confines = c.confine_containers ? FACT_YES : FACT_NO;
     divvyd_config_done(&c);

@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/paths.h"
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/subprocess.h"
@@ -17,6 +18,7 @@
 #include "doctor/tar.h"
 #include "host/driver/recording/record.h"
 #include "core/proto/gpu_json.h"
+#include "config/divvyd_config.h"
 
 #define DIR "divvy-doctor/"
 #define USER_UID_MIN 1000u /* lower UIDs are system accounts */
@@ -95,6 +97,19 @@ static void add_fairshare_names(const struct session *s, struct anonymizer *m)
     client_close(c);
 }
 
+/* Findings name accounts from the file, also while divvyd is down. */
+static void add_configured_accounts(const struct session *s, struct anonymizer *m)
+{
+    struct divvyd_config c;
+    auto_free char *root = client_root(s->root);
+    auto_free char *file = file_under(root, PATH_CONFIG_FILE);
+    if (divvyd_config_read(file, &c, NULL) < 0)
+        return;
+    for (size_t i = 0; i < c.account_count; i++)
+        anonymizer_add(m, "account", c.accounts[i].name);
+    divvyd_config_done(&c);
+}
+
 /* A VM's name is usually its host name. */
 static void add_vms(const struct inventory *inv, struct anonymizer *m)
 {
@@ -126,6 +141,7 @@ static void learn_names(const struct session *s, const struct facts *f, struct a
     add_vms(&f->inv, m);
     add_vms(&f->managed, m);
     add_fairshare_names(s, m);
+    add_configured_accounts(s, m);
     add_hosts(m);
 }
 

@@ -1,0 +1,113 @@
+"""An account for "*" with members_only admits guests, and keeps out the members of other accounts."""
+
+import json
+
+import pytest
+
+import harness
+from host import needs
+from services import Services
+
+pytestmark = needs("other users")
+
+MEMBER, GUEST = 61001, 61002
+JOB = ("--hold", "--chdir", "/", "--output", "/dev/null", "--", "true")
+REFUSAL = "is not in the account 'guests'"
+
+
+def config(guests):
+    return f"""\
+gpus: {{default: {{pool: queue, mode: whole}}}}
+accounts:
+  nlp: {{groups: ['{MEMBER}'], limits: {{compute: 1, memory: 1}}}}
+  guests: {{{guests}}}
+bookings: {{per_user: 2, weekly: true}}
+services: {{users: ['{MEMBER}']}}
+lease_users: ['{MEMBER}', '{GUEST}']
+"""
+
+
+OPEN, CLOSED = config("users: ['*']"), config("users: ['*'], members_only: yes")
+
+
+def start(box, text):
+    box.machine.up("rtx4090:2")
+    box.divvy.configure(text)
+    return box.divvy.start()
+
+
+def account(divvy, user, *options):
+    return divvy.show(divvy.submit(*options, *JOB, user=user))["account"]
+
+
+def refuses(divvy, *words, **more):
+    result = divvy.run(*words, user=MEMBER, check=False, **more)
+    return result.returncode != 0 and REFUSAL in result.stderr
+
+
+def test_only_guests_and_operators_can_select_a_closed_account(box):
+    divvy = start(box, CLOSED)
+    assert refuses(divvy, "submit", "--account", "guests", *JOB)
+    assert account(divvy, MEMBER) == "nlp"
+    assert account(divvy, GUEST) == account(divvy, GUEST, "--account", "guests") == "guests"
+    assert account(divvy, None, "--account", "guests") == "guests"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("text", [OPEN, config(f"users: ['*', '{MEMBER}'], members_only: yes")], ids=["open", "listed"])
+def test_a_member_can_select_an_account_that_is_open_or_lists_them(box, text):
+    assert account(start(box, text), MEMBER, "--account", "guests") == "guests"
+
+
+@pytest.mark.slow
+def test_no_other_command_selects_a_closed_account(box):
+    divvy = start(box, OPEN)
+    earlier = divvy.submit("--account", "guests", *JOB, user=MEMBER)
+    divvy.configure(CLOSED)
+    assert divvy.json("reload")["blocked_jobs"] == 1
+    divvy.run("release", earlier, user=MEMBER)
+    assert divvy.show(earlier)["reason_code"] == "not_allowed"
+    job = divvy.submit(*JOB, user=MEMBER)
+    guests = ("--account", "guests")
+    assert refuses(divvy, "submit", *JOB, env={"DIVVY_ACCOUNT": "guests"})
+    assert refuses(divvy, "submit", "--when", *guests, "--gpus", "1", "--", "true")
+    assert refuses(divvy, "submit", "--again", earlier)
+    assert refuses(divvy, "submit", "--again", job, *guests)
+    assert refuses(divvy, "change", job, *guests)
+    assert REFUSAL in divvy.run("change", job, *guests, check=False).stderr
+    assert refuses(divvy, "run", *guests, "--", "true")
+    assert refuses(divvy, "book", "--gpus", "1", "--time", "1h", *guests)
+    assert refuses(divvy, "lease", "gpu0", *guests)
+    box.folder.chmod(0o777)
+    assert refuses(divvy, "service", "apply", Services(divvy).new().write(gpus=1, account="guests"))
+    as_member = ("setpriv", f"--reuid={MEMBER}", f"--regid={MEMBER}", "--clear-groups")
+    for name, *words in (
+        ("sbatch", "-A", "guests", "--wrap", "true"),
+        ("srun", "-A", "guests", "true"),
+        ("scontrol", "update", f"JobId={job}", "Account=guests"),
+    ):
+        result = harness.run(
+            *as_member, harness.PROGRAMS / "srun" / name, *words, env=divvy.env, cwd=box.folder, check=False
+        )
+        assert result.returncode and REFUSAL in result.stderr, name
+
+
+@pytest.mark.slow
+def test_a_guests_weekly_booking_stays_in_force(box):
+    divvy = start(box, CLOSED)
+    divvy.run("book", "--gpus", "1", "--from", "20:00", "--time", "1h", "--weekly", user=GUEST)
+    divvy.configure(CLOSED + "mode_hold: 1s\n")
+    divvy.run("reload")
+    assert not divvy.ask("GET", "/v1/bookings")[1]["bookings"][0]["suspended"]
+
+
+@pytest.mark.parametrize("text, named", [(OPEN, True), (CLOSED, False)], ids=["open", "closed"])
+def test_check_and_doctor_name_an_open_account(box, text, named):
+    box.machine.up("rtx4090:2")
+    divvy = box.divvy
+    divvy.configure(text)
+    checked = harness.run(harness.PROGRAMS / "divvyd", "--check", env=divvy.env).stdout
+    findings = json.loads(divvy.run("doctor", "--json", check=False).stdout)["findings"]
+    advice = "add 'members_only: yes' to the account guests"
+    assert (advice in checked) == named
+    assert any(one["id"] == "open-account" and advice in str(one["why"]) for one in findings) == named
