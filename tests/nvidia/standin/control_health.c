@@ -10,6 +10,9 @@
 /* The libraries report ECC errors only with a recent InfoROM. */
 enum { INFOROM_VERSION = 7, INFOROM_SUBVERSION = 16 };
 
+/* The headers do not name the units. The libraries report the first as DRAM, and others as SRAM. */
+enum { DRAM_UNIT, SRAM_UNIT };
+
 static NV_STATUS require_ecc(const struct request *r)
 {
     return gpus_model(r->gpu)->ecc ? NV_OK : NV_ERR_NOT_SUPPORTED;
@@ -30,6 +33,13 @@ static NV_STATUS get_ecc_status(const struct request *r)
         p->units[i] = (NV2080_CTRL_GPU_QUERY_ECC_UNIT_STATUS){ .enabled = NV_TRUE,
                                                                .scrubComplete = NV_TRUE,
                                                                .supported = NV_TRUE };
+    const struct sim_gpu *c = gpus_at(r->gpu);
+    uint32_t gi = objects_scope(r->object).gi;
+    uint32_t sram = gi == SIM_NO_INSTANCE ? c->errors.sram : c->gi[gi].sram_errors;
+    p->units[DRAM_UNIT].dbe.count = c->errors.memory;
+    p->units[SRAM_UNIT].dbe.count = sram;
+    p->uncorrectableError = sram ? NV2080_CTRL_GPU_QUERY_ECC_STATUS_UNC_ERR_TRUE
+                                 : NV2080_CTRL_GPU_QUERY_ECC_STATUS_UNC_ERR_FALSE;
     return require_ecc(r);
 }
 
@@ -43,25 +53,25 @@ static NV_STATUS get_ecc_configuration(const struct request *r)
 static NV_STATUS get_volatile_errors(const struct request *r)
 {
     NV2080_CTRL_ECC_GET_VOLATILE_COUNTS_PARAMS *p = r->parameters;
-    const struct sim_gpu *c = gpus_at(r->gpu);
-    uint32_t gi = objects_scope(r->object).gi;
     *p = (NV2080_CTRL_ECC_GET_VOLATILE_COUNTS_PARAMS){
-        .sramUncSecDedUni = gi == SIM_NO_INSTANCE ? c->errors.sram : c->gi[gi].sram_errors,
-        .dramUncTot = c->errors.memory,
+        .sramUncSecDedUni = gpus_at(r->gpu)->errors.sram,
+        .dramUncTot = gpus_at(r->gpu)->errors.memory,
     };
     return require_ecc(r);
 }
 
 static NV_STATUS get_lifetime_errors(const struct request *r)
 {
-#ifdef NV2080_CTRL_CMD_ECC_GET_ECI_COUNTERS
-    NV2080_CTRL_ECC_GET_ECI_COUNTERS_PARAMS *p = r->parameters;
-#else
     NV2080_CTRL_ECC_GET_CLIENT_EXPOSED_COUNTERS_PARAMS *p = r->parameters;
-#endif
+    const struct sim_errors *errors = &gpus_at(r->gpu)->errors;
     memset(p, 0, sizeof *p);
-    p->sramSecDedUncorrectedUnique = gpus_at(r->gpu)->errors.sram_ever;
-    p->dramUncorrectedTotal = gpus_at(r->gpu)->errors.memory_ever;
+#ifdef NV2080_CTRL_CMD_ECC_GET_ECI_COUNTERS /* 555, which has other fields */
+    p->sramUncorrectedTotalCounts = errors->sram_ever;
+    p->dramUncorrectedTotalCounts = errors->memory_ever;
+#else
+    p->sramSecDedUncorrectedUnique = errors->sram_ever;
+    p->dramUncorrectedTotal = errors->memory_ever;
+#endif
     return require_ecc(r);
 }
 
@@ -100,11 +110,7 @@ const struct control health_controls[] = {
     CONTROL(NV2080, GPU_QUERY_ECC_STATUS, get_ecc_status),
     CONTROL(NV2080, GPU_QUERY_ECC_CONFIGURATION, get_ecc_configuration),
     CONTROL(NV2080, ECC_GET_VOLATILE_COUNTS, get_volatile_errors),
-#ifdef NV2080_CTRL_CMD_ECC_GET_ECI_COUNTERS
-    CONTROL(NV2080, ECC_GET_ECI_COUNTERS, get_lifetime_errors),
-#else
     CONTROL(NV2080, ECC_GET_CLIENT_EXPOSED_COUNTERS, get_lifetime_errors),
-#endif
     CONTROL(NV2080, FB_GET_REMAPPED_ROWS, get_remapped_rows),
     CONTROL(NV2080, FB_GET_OFFLINED_PAGES, get_retired_pages),
     { 0 },

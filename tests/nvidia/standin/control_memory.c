@@ -151,8 +151,6 @@ static void describe_process(const struct view *v, NV2080_CTRL_GPU_PID_INFO *inf
         info->smcSubscription.gpuInstanceId = use->gi;
         info->smcSubscription.computeInstanceId = use->ci;
     }
-    if (gpus_has_fault(v->gpu, SIM_FAULT_NO_PROCESS_MEMORY))
-        info->result = NV_ERR_NOT_SUPPORTED;
 }
 
 /* subdeviceCtrlCmdGpuGetPidInfo */
