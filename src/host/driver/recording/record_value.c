@@ -61,7 +61,10 @@ static const struct member *const layouts[RECORD_TYPES] = {
     [RECORD_OUT_LICENSE] = LAYOUT(PAIR(nvmlVgpuLicenseInfo_t, isLicensed, currentState)),
 };
 
-/* Structures behind a void pointer that begin with a version tag. */
+/*
+ * Structures behind a void pointer, each in the one version that Divvy asks for. Their tags cannot
+ * select the layout, because NVIDIA's library sets the tag to 0 when it succeeds.
+ */
 static const struct {
     const char *call;
     unsigned int version;
@@ -70,9 +73,6 @@ static const struct {
     { "nvmlDeviceGetGpuInstanceProfileInfoV", 2,
       LAYOUT(M(nvmlGpuInstanceProfileInfo_v2_t, name),
              GI_PROFILE(nvmlGpuInstanceProfileInfo_v2_t)) },
-    { "nvmlDeviceGetGpuInstanceProfileInfoV", 3,
-      LAYOUT(M(nvmlGpuInstanceProfileInfo_v3_t, name),
-             GI_PROFILE(nvmlGpuInstanceProfileInfo_v3_t)) },
     { "nvmlGpuInstanceGetComputeInstanceProfileInfoV", 2,
       LAYOUT(M(nvmlComputeInstanceProfileInfo_v2_t, name),
              CI_PROFILE(nvmlComputeInstanceProfileInfo_v2_t)) },
@@ -298,10 +298,10 @@ static size_t process_size(const struct record_call *c)
 }
 
 /* Position in `versioned`, or -1. */
-static int find_version(const struct record_call *c, const unsigned int *tag)
+static int find_version(const struct record_call *c, const void *structure)
 {
-    for (size_t i = 0; tag && i < ARRAY_LEN(versioned); i++)
-        if (strcmp(versioned[i].call, c->name) == 0 && versioned[i].version == *tag >> 24)
+    for (size_t i = 0; structure && i < ARRAY_LEN(versioned); i++)
+        if (strcmp(versioned[i].call, c->name) == 0)
             return (int)i;
     return -1;
 }

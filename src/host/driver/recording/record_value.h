@@ -29,7 +29,7 @@ enum record_type {
     RECORD_OUT_CI,
     RECORD_OUT_PLACEMENTS,
     RECORD_OUT_FIELDS,
-    RECORD_OUT_UNTYPED, /* void *: the function's name and the version tag give the layout */
+    RECORD_OUT_UNTYPED, /* void *: the function's name gives the layout */
     RECORD_OUT_PCI,
     RECORD_OUT_MEMORY,
     RECORD_OUT_MEMORY_V2,
