@@ -188,9 +188,9 @@ char *recall_terms(const struct daemon *of, const struct job_spec *s)
     return NULL;
 }
 
-int resize_request(struct job *j, struct api_request *req, json_t *change, struct err *e)
+int resize_request(struct job *j, struct api_request *req, uid_t by, json_t *change, struct err *e)
 {
-    (void)j, (void)req, (void)change;
+    (void)j, (void)req, (void)by, (void)change;
     return err_set(e, -ENOTSUP, "these tests have no shared GPU");
 }
 
