@@ -78,6 +78,22 @@ static struct entry *first_below(const struct sched *s, const struct asked_for *
     return first_below(s, f, t->right, first_below(s, f, t->left, first));
 }
 
+/* Returns `e`, or the first shorter job of its group that leaves room for the first jobs. */
+static struct entry *leaving_room(struct sched *s, const struct inventory *inv, struct entry *e,
+                                  const struct asked_for *f, int64_t now_us)
+{
+    if (f)
+        return first_job_is_spared(s, inv, e, now_us) ? e : NULL;
+    while (e) {
+        struct asked_for shorter = { .limit_us =
+                                         first_job_allows_us(s, inv, e, NULL, now_us, NULL) };
+        if (e->limit_us <= shorter.limit_us)
+            break;
+        e = first_below(s, &shorter, e->group->root, NULL);
+    }
+    return e;
+}
+
 static struct candidate first_of_shape(struct sched *s, const struct inventory *inv,
                                        struct job_group *sh, const struct asked_for *f,
                                        int64_t now_us)
@@ -88,6 +104,9 @@ static struct candidate first_of_shape(struct sched *s, const struct inventory *
     fit_query_refresh(s, inv, sh->query);
     if (sh->counter_count && limit_counters_check(sh).counter)
         return (struct candidate){ .entry = NULL };
+    c.entry = leaving_room(s, inv, c.entry, f, now_us);
+    if (!c.entry)
+        return c;
     c.turn = priority_of(s, c.entry, now_us);
     return c;
 }
@@ -191,7 +210,9 @@ struct entry *__wrap_priority_next(struct sched *s, const struct inventory *inv,
     struct entry *want = cut_off ? NULL : first_of_all(s, inv, NULL, got, now);
     asked++;
     told += got != NULL;
-    if (want != got)
+    /* The room that a dropped reservation had under a limit is offered when the cycle restarts. */
+    bool waits_for_restart = want && want->group->counter_count && s->timed_reservations.dropped;
+    if (want != got && !waits_for_restart)
         differs("who is next");
     if (got)
         check_ranks(s);

@@ -24,6 +24,7 @@
     "{max=1000000?|s} in total (long_jobs)" rest
 #define LONG_JOBS_USE                                                                              \
     " and use {used:gpus}; this job needs {requested:gpus}{requested>max?, so it runs after them}"
+#define OVERSIZED ", so the job cannot start unless the limit is raised"
 #define LAST_GPU                                                                                   \
     "{user}'s jobs leave one GPU for other users, unless their --time is at most {length:limit}"
 
@@ -47,7 +48,7 @@ static const char *const reasons[REASON_CODES] = {
         "waiting for an earlier start than the estimate of {from:date}: to meet its deadline of "
         "{until:date} it must start by {latest_start:date}, or it will be cancelled",
     [REASON_LIMIT] = "{last_gpu?" LAST_GPU "|limit reached: {long_jobs?" LONG_JOBS(
-        "{job?, and #{job} goes first|" LONG_JOBS_USE "}") "|{rule}}}",
+        "{job?, and #{job} goes first|" LONG_JOBS_USE "}") "|{rule}{count?" OVERSIZED "}}}",
     [REASON_OVER_LIMIT] = "{long_jobs?" LONG_JOBS(
         LONG_JOBS_USE) "|{rule}}"
                        "{limits_submits?; try again in {retry_in:limit}|"
@@ -164,13 +165,15 @@ static const char *const reasons[REASON_CODES] = {
         "{next_gpu} is free, but only as a whole GPU, which is more than was requested",
     [REASON_GPU_PASSED] = "{next_gpu} is free, but reserved for a job with a higher priority",
     [REASON_MORE_GPUS] = "; and {count} more GPUs",
-    [REASON_JOB_BEFORE] = "{previous=job_before?, #{job}{next=job_before?|" AND_MORE
+    [REASON_JOB_BEFORE] = "{name=limit?; #{job} goes first|"
+                          "{previous=job_before?, #{job}{next=job_before?|" AND_MORE
                           " have earlier reservations there}|; #{job}{next=job_before?|" AND_MORE
-                          " {count?have earlier reservations|has an earlier reservation} there}}",
+                          " {count?have earlier reservations|has an earlier reservation} there}}}",
     [REASON_JOB_HAS] = "; #{job}{user? ({user})} {previous=jobs?runs|has "
                        "{previous=memory?{used:size}|{used:cpus}}} {until>now?until "
                        "{until:time}|{until?and is about to end|without a time limit}}",
-    [REASON_ROOM_BY] = "{until?; below the limit by {until:time}, when #{job} ends at the latest|; "
+    [REASON_ROOM_BY] = "{until?; below the limit by {until:time}, when #{job} ends at the latest"
+                       "{name=limit?, unless a job with a higher priority comes first}|; "
                        "the start time is unknown because #{job} has no time limit}",
     [REASON_NO_END] = ": the jobs or leases in the way have no time limit",
     [REASON_MAY_END_SOONER] = "; #{job} has no --time and may end much sooner",

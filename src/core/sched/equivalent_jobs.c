@@ -174,6 +174,7 @@ struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
     q->groups++;
     sh->next = l->groups;
     l->groups = sh;
+    first_job_add_group(sh);
     return sh;
 }
 
@@ -186,6 +187,7 @@ void job_group_drop(struct sched *s, struct job_group *sh)
         at = &(*at)->next;
     *at = sh->next;
     sh->leaf->next_groups -= (uint32_t)(sh->next_wall_us != 0) + sh->next_in_line;
+    first_job_remove_group(sh);
     query_drop(s, sh->query);
     free(sh->counters);
     free(sh);

@@ -9,6 +9,7 @@
 #include "core/plan/share_rejection.h"
 #include "core/sched/extension/default_time.h"
 #include "core/sched/internal.h"
+#include "core/sched/limits/explain_limit.h"
 #include "core/sched/sizing/larger_allocation.h"
 
 #define LISTED_MAX 3 /* the most GPUs or jobs listed in one reason */
@@ -599,40 +600,6 @@ static void add_priority(struct sched *s, const struct inventory *inv, const str
     x->attained_gpu_us = sched_attained_service(s, e->id, now.boot_us);
     if (e->state == ENTRY_PENDING)
         x->ahead = ahead_of(e);
-}
-
-static void explain_limit(struct sched *s, const struct job_group *g,
-                          const struct limit_excess *over, struct now now,
-                          struct sched_explanation *x)
-{
-    uint64_t job = 0;
-    int64_t frees_us = over->reserved_for ? INT64_MAX : limit_excess_ends_us(s, over, &job);
-    struct reason_clause c = limit_excess_clause(over, REASON_LIMIT);
-    x->why = WHY_LIMIT;
-    x->limit = over->kind;
-    reason_add(&x->reason, &c);
-    if (limit_excess_counts_node(over))
-        dominant_share_explain(g, g->query->need.dominant_ppm, &x->reason);
-    struct reason_clause room = { .code = REASON_ROOM_BY, .job = job };
-    if (frees_us != INT64_MAX) {
-        x->limit_frees_us = frees_us;
-        room.until_wall_us = reason_timestamp(frees_us > now.boot_us ? frees_us : now.boot_us, now);
-    }
-    if (job)
-        reason_add(&x->reason, &room);
-}
-
-static bool explain_hard_limit(struct sched *s, const struct inventory *inv, const struct entry *e,
-                               struct now now, struct sched_explanation *x)
-{
-    bool fits;
-    struct limit_excess over = limit_blocking_job(s, inv, e, now, &fits);
-    if (!over.counter)
-        return false;
-    explain_limit(s, e->group, &over, now, x);
-    if (fits && over.counter->limit_scope->scope == SCOPE_LONG && !e->group->query->replica)
-        x->short_limit_us = over.counter->limit_scope->over_us;
-    return true;
 }
 
 /*

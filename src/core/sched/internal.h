@@ -32,8 +32,10 @@
  *   ranking of the tree *       jobs_changed, job_end_moved
  *   line (heap of leaves) *     as the ranking; cycle_restart, soft_limit_relaxed,
  *                               the loss of all representatives
- *   soft_limit.waits, each      as the ranking; waiting_changed
- *     user's first long job *
+ *   soft_limit.waits *          as the ranking; waiting_changed
+ *   first jobs of limits *      as soft_limit.waits; cycle_restart, reservation_created,
+ *                               first_jobs_outdated
+ *   oversized, has_prospect *   (they hold the number of their cycle)
  *   answer, undated, limited *  cycle_restart (they hold the number of their cycle)
  *   gpu_models *                cycle_restart, gpus_reopened,
  *                               reservation_pass after refusals_outdated
@@ -58,6 +60,7 @@
 #include "core/sched/start_estimate.h"
 #include "core/sched/soft_limit.h"
 #include "core/sched/limit_counter.h"
+#include "core/sched/limits/first_job.h"
 #include "core/sched/node/headroom.h"
 #include "core/sched/node_resources.h"
 #include "core/sched/sched.h"
@@ -101,6 +104,8 @@ struct fit_query {
     bool long_job;           /* its jobs count against all_long_jobs, which restricts their GPUs */
     struct replica *replica; /* owned; NULL unless it is the query of a service's job */
     struct recurring_cache recurring;
+    uint64_t prospect_cycle; /* the cycle in which has_prospect was set (limits/prospect.h) */
+    bool has_prospect;
     struct window_user user; /* if its jobs have a nominal length below their time limit */
 };
 
@@ -137,6 +142,7 @@ struct job_group {
     int64_t within_us;               /* and at or above this */
     uint32_t jobs;                   /* number of jobs in any state */
     uint32_t slot;                   /* index in query->waiting */
+    uint64_t oversized;              /* the cycle in which its placement alone exceeded a limit */
 };
 
 static inline uint64_t tier_precedence(uint32_t tier)
@@ -265,6 +271,7 @@ struct sched {
     struct last_gpu last_gpu;
     struct headroom headroom;
     struct soft_limit soft_limit;
+    uint64_t first_job_serial;  /* incremented when the first jobs of limits are outdated; from 1 */
     struct fairtree_node *tree; /* accounts, parents first, then leaves */
     size_t tree_alloc;
     bool tree_stale; /* a node was added, or its weight or parent changed */

@@ -21,11 +21,18 @@ void limit_scope_init(struct limit_scope *f, enum reason_scope scope, const char
     f->counter = (struct limit_counter){ .limits = &f->all, .limit_scope = f };
 }
 
+static void counter_done(struct limit_counter *m)
+{
+    free(m->user);
+    free(m->groups);
+    free(m->first);
+}
+
 static void drop_users(struct limit_scope *f)
 {
     struct limit_counter *m;
     for (size_t i = 0; (m = map_next(&f->users, &i));) {
-        free(m->user);
+        counter_done(m);
         free(m);
     }
     map_done(&f->users);
@@ -34,6 +41,7 @@ static void drop_users(struct limit_scope *f)
 void limit_scope_done(struct limit_scope *f)
 {
     drop_users(f);
+    counter_done(&f->counter);
     free(f->name);
 }
 
@@ -219,7 +227,14 @@ static void charge(struct limit_counter *m, const struct demand *job)
         m->slices[k] += slices_of(t, m->limits->slices[k].profile);
 }
 
-static void discharge(struct limit_counter *m, const struct entry *e)
+void limit_counter_add(struct limit_counter *m, const struct job_group *g,
+                       const struct placement *p)
+{
+    const struct demand t = p ? demand_of_place(g, p) : demand_of_group(g);
+    charge(m, &t);
+}
+
+void limit_counter_subtract(struct limit_counter *m, const struct entry *e)
 {
     struct demand t = counted_by(m, demand_of_place(e->group, &e->run->place));
     m->running--;
@@ -254,7 +269,7 @@ const struct limit_counter *limit_counter_seen_by(const struct job_group *sh,
     *scratch = *m;
     for (const struct place_record *p = r->services->places; p; p = p->next)
         if (p->limited && may_fill(r, p) && limit_counters_include(p->entry.group, m))
-            discharge(scratch, &p->entry);
+            limit_counter_subtract(scratch, &p->entry);
     return scratch;
 }
 
@@ -308,6 +323,13 @@ static bool check(const struct limit_counter *m, const struct demand *job, bool 
             return true;
         }
     return false;
+}
+
+bool limit_counter_lacks_room(const struct limit_counter *m, const struct job_group *g,
+                              struct limit_excess *ret)
+{
+    const struct demand t = demand_of_group(g);
+    return !m->user_gpus && check(m, &t, false, ret);
 }
 
 static struct limit_excess check_replica(const struct job_group *sh, const struct demand *t)
@@ -399,9 +421,10 @@ struct limit_excess limit_counters_check_reserved(struct sched *s, const struct 
     return (struct limit_excess){ .counter = NULL };
 }
 
-struct limit_excess limit_counters_check_possible(const struct job_group *sh)
+struct limit_excess limit_counters_check_possible(const struct job_group *sh,
+                                                  const struct placement *p)
 {
-    struct demand t = demand_of_group(sh);
+    struct demand t = p ? demand_of_place(sh, p) : demand_of_group(sh);
     return check_all(sh, &t, true);
 }
 
@@ -461,7 +484,7 @@ void limit_counters_release(const struct entry *e)
             last_gpu_count(m, p, -1);
         for (int of = 0; m->headroom && of < NODE_RESOURCES; of++)
             m->headroom->used.ppm[of] -= e->run->surplus.ppm[of];
-        discharge(m, e);
+        limit_counter_subtract(m, e);
     }
 }
 
@@ -563,28 +586,17 @@ static int by_end(const void *a, const void *b)
     return x->job < y->job ? -1 : x->job > y->job;
 }
 
-static uint64_t released_amount(const struct entry *e, const struct limit_excess *x)
+uint64_t limit_excess_share(const struct limit_excess *x, const struct entry *e)
 {
-    const struct job_group *sh = e->group;
-    struct demand t = counted_by(x->counter, demand_of_place(sh, &e->run->place));
-    if (!limit_counters_include(sh, x->counter))
+    if (!limit_counters_include(e->group, x->counter))
         return 0;
     if (x->counter->headroom)
         return e->run->surplus.ppm[x->kind == LIMIT_MEMORY ? NODE_RAM : NODE_CPUS];
-    switch (x->kind) {
-    case LIMIT_COMPUTE:
-        return t.compute_ppm;
-    case LIMIT_MEMORY:
-        return t.mem_ppm;
-    case LIMIT_GPUS:
-        return t.gpus;
-    case LIMIT_SLICES:
-        return slices_of(&t, x->counter->limits->slices[x->slice].profile);
-    case LIMIT_RUNNING:
-        return 1;
-    default:
-        return 0;
-    }
+    struct limit_counter alone = { .limits = x->counter->limits,
+                                   .spread = x->counter->spread,
+                                   .user_gpus = x->counter->user_gpus };
+    limit_counter_add(&alone, e->group, &e->run->place);
+    return limit_excess_use(x, &alone);
 }
 
 int64_t limit_excess_ends_us(const struct sched *s, const struct limit_excess *x, uint64_t *ret_job)
@@ -596,7 +608,7 @@ int64_t limit_excess_ends_us(const struct sched *s, const struct limit_excess *x
     auto_free struct release *releases = mem_new((s->running + 1) * sizeof *releases);
     size_t n = 0;
     for (const struct entry *e = s->runs; e; e = e->right) {
-        uint64_t amount = released_amount(e, x);
+        uint64_t amount = limit_excess_share(x, e);
         if (amount)
             releases[n++] =
                 (struct release){ .ends_us = entry_ends_us(e), .job = e->id, .amount = amount };

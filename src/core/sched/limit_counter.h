@@ -16,6 +16,7 @@
 #include "core/job/reason.h"
 
 struct entry;
+struct first_job;
 struct sched;
 struct job_group;
 struct account;
@@ -29,11 +30,14 @@ struct limit_counter {
     uint64_t compute_ppm, mem_ppm, gpus, running, pending;
     uint64_t slices[LIMIT_SLICES_MAX]; /* by index in limits->slices */
     int64_t submits_until_us;          /* the submission rate allowance is used up to this time */
-    uint64_t first_job, first_ppm;     /* long_jobs.h: the first pending job, and its size */
+    uint64_t first_job, first_ppm;     /* all_long_jobs: its first job, and that one's size */
     struct gpu_spread *spread;         /* long_jobs.h: only for all_long_jobs; else NULL */
     struct headroom *headroom;         /* only for the counter of headroom.h; else NULL */
     struct user_gpus *user_gpus;       /* only for the counters of last_gpu.h; else NULL */
     uint64_t spread_ppm;               /* the GPUs on which these jobs run, each counted whole */
+    struct job_group **groups;         /* owned, like `first`; see limits/first_job.h */
+    size_t group_count, group_alloc;
+    struct first_job *first;
 };
 
 struct limit_scope {
@@ -115,8 +119,9 @@ struct limit_excess limit_counters_check_reserved(struct sched *s, const struct 
                                                   const struct limit_counter *only);
 /* True if this many of its jobs may run at once when nothing else runs. */
 bool limit_counters_allow_jobs(const struct job_group *sh, uint32_t jobs);
-/* Checks whether the job exceeds a limit even when nothing else runs. */
-struct limit_excess limit_counters_check_possible(const struct job_group *sh);
+/* Checks whether the job exceeds a limit at `p` (NULL: anywhere) even when nothing else runs. */
+struct limit_excess limit_counters_check_possible(const struct job_group *sh,
+                                                  const struct placement *p);
 void limit_counters_charge(const struct sched *s, const struct entry *e);
 void limit_counters_release(const struct entry *e);
 /* Adjusts the number of pending jobs; `jobs` may be negative. */
@@ -126,6 +131,28 @@ void limit_counters_add_submit(const struct job_group *sh, int64_t at_us);
 struct limit_excess limit_counters_check_submit(const struct job_group *sh, int64_t limit_us,
                                                 uint32_t jobs, int64_t now_us,
                                                 int64_t *ret_frees_us);
+
+/* ---- one counter, or a copy of it that describes a later time ---- */
+
+/* True if the counter limits what runs, and not only what is submitted. */
+bool limit_counter_limits_size(const struct limit_counter *m);
+/* Counts a job of the group at `p` (NULL: its minimum demand). */
+void limit_counter_add(struct limit_counter *m, const struct job_group *g,
+                       const struct placement *p);
+/* Takes off a running job that the counter includes. */
+void limit_counter_subtract(struct limit_counter *m, const struct entry *e);
+/* True if the group's minimum demand exceeds it, whichever GPUs it gets. Then fills `ret`. */
+bool limit_counter_lacks_room(const struct limit_counter *m, const struct job_group *g,
+                              struct limit_excess *ret);
+/* True if `then` and a job of the group have more of something that is limited than `m` has. */
+bool limit_counter_grows(const struct limit_counter *m, const struct limit_counter *then,
+                         const struct job_group *g);
+/* Returns the counter's use of the resource that is exceeded. */
+uint64_t limit_excess_use(const struct limit_excess *x, const struct limit_counter *m);
+/* Returns a running job's part of that use. */
+uint64_t limit_excess_share(const struct limit_excess *x, const struct entry *e);
+
+/* ---- explanations ---- */
 
 /*
  * Returns the limit that keeps a pending job from starting, if any. `ret_fits`: only limits keep it

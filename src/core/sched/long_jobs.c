@@ -243,64 +243,6 @@ static struct limit_counter *counter_of(const struct limit_scope *f, const struc
     return NULL;
 }
 
-/* These are a group's last counters, so limit_counters_check reports any other limit first. */
-static void consider(struct sched *s, const struct inventory *inv, const struct limit_scope *f,
-                     const struct job_group *sh)
-{
-    struct limit_counter *m = counter_of(f, sh);
-    if (!m || !sh->first)
-        return;
-    if (m->first_job && !job_group_precedes(sh, entries_get(&s->entries, m->first_job)->group))
-        return;
-    fit_query_refresh(s, inv, sh->query);
-    const struct limit_counter *full = limit_counters_check(sh).counter;
-    if (!full || full == m || full->limit_scope == &s->long_jobs ||
-        full->limit_scope == &s->all_long_jobs)
-        m->first_job = sh->first->id;
-}
-
-/* place_possible counts unhealthy GPUs, so it gets a copy in which they are out of the queue. */
-static bool fits_healthy_gpus(const struct inventory *inv, const struct request *r)
-{
-    if (limit_counters_gpu_total(inv, false) == limit_counters_gpu_total(inv, true))
-        return place_possible(inv, r, NULL, NULL) != PLACE_NEVER;
-    auto_free struct inventory_gpu *gpus = mem_new(inv->gpu_count * sizeof *gpus);
-    memcpy(gpus, inv->gpus, inv->gpu_count * sizeof *gpus);
-    for (size_t i = 0; i < inv->gpu_count; i++) {
-        enum gpu_closed_reason why = inventory_gpu_closed(&gpus[i]);
-        if (why == CLOSED_HEALTH || why == CLOSED_QUARANTINE)
-            gpus[i].pool = POOL_OFF;
-    }
-    struct inventory healthy = *inv;
-    healthy.gpus = gpus;
-    return place_possible(&healthy, r, NULL, NULL) != PLACE_NEVER;
-}
-
-/* A job that cannot run on the healthy GPUs must not hold up the user's other jobs. */
-static void reserve(const struct sched *s, const struct inventory *inv, uint64_t gpus,
-                    struct limit_counter *m)
-{
-    const struct fit_query *q = entries_get(&s->entries, m->first_job)->group->query;
-    if (q->need.compute_ppm <= gpus * PPM &&
-        (inv->counted_gpus || fits_healthy_gpus(inv, &q->request)))
-        m->first_ppm = MAX_OF(size_ppm(q), node_share_max(node_share_of(s, &q->requested)));
-}
-
-static void update_scope(struct sched *s, const struct inventory *inv, struct limit_scope *f,
-                         uint64_t max)
-{
-    struct limit_counter *m;
-    f->each_user.compute_ppm = f->each_user.mem_ppm = max;
-    for (size_t i = 0; (m = map_next(&f->users, &i));)
-        m->first_job = m->first_ppm = 0;
-    for (size_t i = 0; max != UINT64_MAX && i < s->leaf_count; i++)
-        for (const struct job_group *sh = s->leaves[i]->groups; sh; sh = sh->next)
-            consider(s, inv, f, sh);
-    for (size_t i = 0; (m = map_next(&f->users, &i));)
-        if (m->first_job)
-            reserve(s, inv, limit_counters_gpu_total(inv, false), m);
-}
-
 static void update_all_users(struct sched *s, const struct inventory *inv)
 {
     struct limit_scope *f = &s->all_long_jobs;
@@ -311,12 +253,16 @@ static void update_all_users(struct sched *s, const struct inventory *inv)
 }
 
 /* Nothing is kept for a job that another limit blocks, or whose start time cannot be known. */
-static bool may_be_first(struct sched *s, const struct inventory *inv, const struct job_group *sh)
+static bool may_be_first(struct sched *s, const struct inventory *inv, const struct entry *e,
+                         struct now now)
 {
+    const struct job_group *sh = e->group;
     fit_query_refresh(s, inv, sh->query);
     const struct limit_counter *full = limit_counters_check(sh).counter;
     struct node_need least = node_need_min(s, sh->query);
-    return (!full || full == &s->all_long_jobs.counter) && !node_exceeds_capacity(s, &least) &&
+    if ((full && full != &s->all_long_jobs.counter) || node_exceeds_capacity(s, &least))
+        return false;
+    return first_job_is_spared(s, inv, e, now.boot_us) &&
            (inv->counted_gpus || place_fits_at(inv, &sh->query->request, NULL, INT64_MAX - 1));
 }
 
@@ -329,7 +275,7 @@ static struct entry *first_by_priority(struct sched *s, const struct inventory *
             priority_refresh(s, inv, now);
             fit_query_refresh(s, inv, q);
             if ((!first || priority_before(s, sh->first, first, now.boot_us)) &&
-                may_be_first(s, inv, sh))
+                may_be_first(s, inv, sh->first, now))
                 first = sh->first;
         }
     }
@@ -338,13 +284,12 @@ static struct entry *first_by_priority(struct sched *s, const struct inventory *
 
 /* As with a reservation, a job with several GPUs stays first when smaller ones gain priority. */
 static const struct entry *keep_larger_first(struct sched *s, const struct inventory *inv,
-                                             const struct entry *best)
+                                             const struct entry *best, struct now now)
 {
     const struct entry *old = entries_get(&s->entries, s->all_long_jobs.counter.first_job);
     bool keeps = best && old && old->state == ENTRY_PENDING && old->group->query->long_job &&
                  size_ppm(old->group->query) > MAX_OF(size_ppm(best->group->query), PPM) &&
-                 job_group_compare(best->group, old->group) >= 0 &&
-                 may_be_first(s, inv, old->group);
+                 job_group_compare(best->group, old->group) >= 0 && may_be_first(s, inv, old, now);
     return keeps ? old : best;
 }
 
@@ -358,9 +303,10 @@ bool long_jobs_choose_first(struct sched *s, const struct inventory *inv, struct
     update_all_users(s, inv);
     const struct entry *first = first_by_priority(s, inv, now);
     if (s->policy.long_jobs.spare_auto)
-        first = keep_larger_first(s, inv, first);
+        first = keep_larger_first(s, inv, first, now);
     const struct fit_query *q = first ? first->group->query : NULL;
     m->first_job = first ? first->id : 0;
+    on_first_jobs_outdated(s);
     m->first_ppm = q ? size_ppm(q) : 0;
     m->spread->first_is_whole = q && q->need.mem_ppm >= (uint64_t)q->request.count * PPM;
     bool freed =
@@ -370,18 +316,22 @@ bool long_jobs_choose_first(struct sched *s, const struct inventory *inv, struct
     return freed;
 }
 
+static void set_user_limit(struct limit_scope *f, uint64_t max)
+{
+    f->each_user.compute_ppm = f->each_user.mem_ppm = max;
+}
+
 void long_jobs_update(struct sched *s, const struct inventory *inv)
 {
     if (s->policy.long_jobs.spare_gpus)
         update_all_users(s, inv);
-    if (!s->policy.long_jobs.per_user_ppm || s->soft_limit.long_jobs_current)
+    if (!s->policy.long_jobs.per_user_ppm)
         return;
-    s->soft_limit.long_jobs_current = true;
     uint64_t gpus = limit_counters_gpu_total(inv, false);
     uint64_t max = gpus * s->policy.long_jobs.per_user_ppm;
-    update_scope(s, inv, &s->multiday_jobs, max && max < PPM ? max : UINT64_MAX);
+    set_user_limit(&s->multiday_jobs, max && max < PPM ? max : UINT64_MAX);
     /* A limit of the only GPU restricts nothing, but would deny waiting jobs a reservation. */
-    update_scope(s, inv, &s->long_jobs, gpus == 1 ? UINT64_MAX : MAX_OF(max, PPM));
+    set_user_limit(&s->long_jobs, gpus == 1 ? UINT64_MAX : MAX_OF(max, PPM));
 }
 
 static bool runs_on(const struct sched *s, const struct limit_counter *m, uint32_t ordinal)

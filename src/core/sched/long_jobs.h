@@ -12,7 +12,8 @@
  *
  * Each is an ordinary limit counter (limit_counter.h), with two rules that prevent starvation:
  * - a user with no long job running may start one of any size;
- * - smaller jobs leave enough of the limit for the user's first pending long job.
+ * - smaller jobs leave enough of the limit for the user's first pending long job
+ *   (limits/first_job.h).
  *
  * With spare_gpus, the long jobs of all users together (all_long_jobs) leave that many GPUs, but at
  * most half of them. A GPU on which a long job has a slice or share counts as taken, so whole GPUs
@@ -62,7 +63,7 @@ bool long_jobs_counts(const struct sched *s, const struct limit_scope *f, const 
 /* True if the job counts against the limit of spare/last_gpu.h. `qos` may be NULL. */
 bool long_jobs_leaves_last_gpu(const struct sched *s, const struct sched_qos *qos,
                                const struct sched_job *job);
-/* Sizes the limit for this inventory, and finds each user's first pending long job. */
+/* Sizes the limits for this inventory. */
 void long_jobs_update(struct sched *s, const struct inventory *inv);
 /* Chooses the first job of all_long_jobs, after long_jobs_update. True if that frees GPUs. */
 bool long_jobs_choose_first(struct sched *s, const struct inventory *inv, struct now now);

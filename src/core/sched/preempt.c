@@ -532,6 +532,14 @@ static double need_ppm(const struct inventory *inv, const struct entry *e)
     return (double)e->group->query->need.dominant_ppm;
 }
 
+/* A job that exceeds a limit may still preempt the jobs that fill it. */
+static bool must_leave_room(struct sched *s, const struct inventory *inv, const struct entry *e,
+                            struct now now)
+{
+    return !limit_counters_check(e->group).counter &&
+           e->limit_us > first_job_allows_us(s, inv, e, NULL, now.boot_us, NULL);
+}
+
 /* Lists, in priority order, the first job of each group for which enough could be preempted. */
 static size_t list_waiting(struct sched *s, const struct inventory *inv, struct now now,
                            struct waiting **ret)
@@ -549,6 +557,8 @@ static size_t list_waiting(struct sched *s, const struct inventory *inv, struct 
             double need = need_ppm(inv, e), most = most_ppm(s, e, need);
             if ((most <= 0 && !may_preempt_gpuless(s, e)) ||
                 (inv->counted_gpus && most + free_ppm(inv) < need))
+                continue;
+            if (must_leave_room(s, inv, e, now))
                 continue;
             ARRAY_ROOM(*ret, alloc, n + 1);
             (*ret)[n++] = (struct waiting){ .entry = e, .turn = priority_of(s, e, now.boot_us) };
@@ -574,6 +584,8 @@ bool preempt_would_start(struct sched *s, const struct inventory *inv, const str
         return false;
     if (s->claim == e || !preemption_enabled(s) || soft_limit_exceeded(s, inv, e->group, NULL))
         return s->claim == e;
+    if (must_leave_room(s, inv, e, now))
+        return false;
     update_holdings(s);
     list_candidates(s, e, need_ppm(inv, e), &c);
     /* What is being freed for another preemptor is not available. */

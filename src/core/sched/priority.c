@@ -59,8 +59,22 @@ static double points_of(const struct sched *s, const struct job_group *sh, const
     return points;
 }
 
+/* Returns `e`, or the first shorter job of its group that leaves room for the first jobs. */
+static struct entry *first_allowed(struct sched *s, const struct inventory *inv, struct entry *e,
+                                   int64_t now_us)
+{
+    for (;;) {
+        int64_t most_us = first_job_allows_us(s, inv, e, NULL, now_us, NULL);
+        if (e->limit_us <= most_us)
+            return e;
+        if (e->group->shortest_us > most_us)
+            return NULL;
+        e = job_group_first_within(e->group, most_us);
+    }
+}
+
 static struct entry *candidate_of(struct sched *s, const struct inventory *inv,
-                                  struct job_group *sh)
+                                  struct job_group *sh, int64_t now_us)
 {
     struct entry *e = NULL;
     fit_query_refresh(s, inv, sh->query);
@@ -78,13 +92,15 @@ static struct entry *candidate_of(struct sched *s, const struct inventory *inv,
     }
     if (!e || sh->limited == s->cycle || soft_limit_defers(s, inv, sh))
         return NULL;
-    return sh->counter_count && limit_counters_check(sh).counter ? NULL : e;
+    if (!sh->counter_count)
+        return e;
+    return limit_counters_check(sh).counter ? NULL : first_allowed(s, inv, e, now_us);
 }
 
 static struct priority_key key_of_group(struct sched *s, const struct inventory *inv,
                                         struct job_group *sh, int64_t now_us)
 {
-    struct priority_key st = { .entry = sh->first ? candidate_of(s, inv, sh) : NULL };
+    struct priority_key st = { .entry = sh->first ? candidate_of(s, inv, sh, now_us) : NULL };
     if (!st.entry)
         return st;
     st.precedence = job_group_precedence(sh);
@@ -481,7 +497,7 @@ static struct priority_key unreserved_of_leaf(struct sched *s, const struct inve
         if (e && than && !priority_outranks(e, than))
             e = NULL;
         struct priority_key st = e ? key_at(s, e, now_us) : best;
-        if (e && (!best.entry || before(&st, &best)))
+        if (e && (!best.entry || before(&st, &best)) && first_job_is_spared(s, inv, e, now_us))
             best = st;
     }
     return best;
@@ -534,7 +550,10 @@ static struct priority_key within_group(struct sched *s, const struct inventory 
 {
     if (!sh->root || sh->shortest_us > limit_us || is_stopped(s, inv, sh))
         return (struct priority_key){ .entry = NULL };
-    return key_at(s, job_group_first_within(sh, limit_us), now_us);
+    struct entry *e = job_group_first_within(sh, limit_us);
+    if (!first_job_is_spared(s, inv, e, now_us))
+        return (struct priority_key){ .entry = NULL };
+    return key_at(s, e, now_us);
 }
 
 static struct priority_key within_leaf(struct sched *s, const struct inventory *inv,

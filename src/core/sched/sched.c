@@ -18,6 +18,7 @@ struct sched *sched_new(const struct sched_policy *policy)
     struct sched *s = mem_new(sizeof *s);
     s->policy = *policy;
     s->crossing_us = INT64_MAX;
+    s->first_job_serial = 1;
     limit_scope_init(&s->limit_scope, SCOPE_SERVER, NULL);
     short_job_reserve_init(s);
     long_jobs_init(s);
@@ -419,7 +420,7 @@ static int admit(struct sched *s, const struct inventory *inv, const struct sche
         x = limit_counters_check_submit(&sh, job_nominal_us(&job->facts),
                                         job->tasks ? job->tasks : 1, now.boot_us, &frees_us);
     if (!x.counter)
-        x = limit_counters_check_possible(&sh);
+        x = limit_counters_check_possible(&sh, NULL);
     return x.counter ? refuse(&sh, &x, frees_us, now, ret_why) : 0;
 }
 

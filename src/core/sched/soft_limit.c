@@ -63,26 +63,34 @@ void soft_limit_find_waiting(struct sched *s, const struct inventory *inv)
         }
 }
 
-bool soft_limit_exceeded(struct sched *s, const struct inventory *inv, const struct job_group *sh,
-                         struct limit_excess *ret_over)
+bool soft_limit_lacks_room(struct sched *s, const struct inventory *inv,
+                           const struct limit_counter *use, const struct job_group *sh,
+                           struct limit_excess *ret_over)
 {
-    if (!s->soft_limit.max_ppm)
+    if (!s->soft_limit.max_ppm || use->limits != &s->limit_scope.each_user)
         return false;
     fit_query_refresh(s, inv, sh->query);
-    const struct limit_counter *m = of_user(s, sh);
-    if (!is_over(s, m, sh))
+    if (!is_over(s, use, sh))
         return false;
+    const struct limit_counter *m = of_user(s, sh);
     soft_limit_find_waiting(s, inv);
     const struct limit_counter *waits = s->soft_limit.waits[s->soft_limit.waits[0] == m];
     if (waits && ret_over)
         *ret_over = (struct limit_excess){ .counter = m,
                                            .kind = LIMIT_COMPUTE,
-                                           .used = m->compute_ppm,
+                                           .used = use->compute_ppm,
                                            .requested = MAX_OF(sh->query->need.compute_ppm,
                                                                node_share_max(sh->node)),
                                            .max = s->soft_limit.max_ppm,
                                            .waits = waits->user };
     return waits;
+}
+
+bool soft_limit_exceeded(struct sched *s, const struct inventory *inv, const struct job_group *sh,
+                         struct limit_excess *ret_over)
+{
+    const struct limit_counter *m = s->soft_limit.max_ppm ? of_user(s, sh) : NULL;
+    return m && soft_limit_lacks_room(s, inv, m, sh, ret_over);
 }
 
 bool soft_limit_defers(struct sched *s, const struct inventory *inv, const struct job_group *sh)

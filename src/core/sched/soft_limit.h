@@ -10,7 +10,8 @@
  * - no job is rejected or stopped because of it.
  *
  * A user who holds nothing may run one job of any size, so no job waits forever because of its
- * size. If all waiting users are over the limit, it has no effect.
+ * size, and their later jobs leave room for it (limits/first_job.h). If all waiting users are over
+ * the limit, it has no effect.
  *
  * A cycle passes over the queue twice: first without the jobs that exceed the limit, and then, once
  * no other job can start, with them (`open`).
@@ -24,7 +25,6 @@ struct soft_limit {
     uint64_t max_ppm;                     /* the limit, in ppm of one GPU; 0: none */
     const struct limit_counter *waits[2]; /* up to two users with a pending job within the limit */
     bool up_to_date;                      /* `waits` is up to date */
-    bool long_jobs_current;               /* long_jobs_update has run since the last change */
     bool open;                            /* second pass: jobs over the limit may start */
 };
 
@@ -35,7 +35,11 @@ void soft_limit_find_waiting(struct sched *s, const struct inventory *inv);
 /* True if another job of this group would exceed its user's limit while another user waits. */
 bool soft_limit_exceeded(struct sched *s, const struct inventory *inv, const struct job_group *sh,
                          struct limit_excess *ret_over);
-/* The same, but false during the second pass. */
+/* The same with the usage in `use`. False unless that is a copy of the counter of this limit. */
+bool soft_limit_lacks_room(struct sched *s, const struct inventory *inv,
+                           const struct limit_counter *use, const struct job_group *sh,
+                           struct limit_excess *ret_over);
+/* Like soft_limit_exceeded, but false during the second pass. */
 bool soft_limit_defers(struct sched *s, const struct inventory *inv, const struct job_group *sh);
 /* True if the group's user would be within the limit with this placement, whoever waits. */
 bool soft_limit_allows(const struct sched *s, const struct job_group *sh,

@@ -24,6 +24,7 @@ static void retry_all_jobs(struct sched *s)
     s->provisional_at = 0;
     s->heap_stale = true;
     s->reservations_tried = false;
+    on_first_jobs_outdated(s);
     forget_placements_and_models(s);
 }
 
@@ -35,7 +36,13 @@ void on_jobs_changed(struct sched *s)
 
 void on_waiting_changed(struct sched *s)
 {
-    s->soft_limit.up_to_date = s->soft_limit.open = s->soft_limit.long_jobs_current = false;
+    s->soft_limit.up_to_date = s->soft_limit.open = false;
+    on_first_jobs_outdated(s);
+}
+
+void on_first_jobs_outdated(struct sched *s)
+{
+    s->first_job_serial++;
 }
 
 void on_holdings_changed(struct sched *s)
@@ -93,6 +100,7 @@ void on_timeline_changed(struct sched *s)
 
 void on_reservation_created(struct sched *s)
 {
+    on_first_jobs_outdated(s);
     forget_placements(s);
 }
 

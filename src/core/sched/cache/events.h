@@ -18,6 +18,8 @@ struct sched;
 void on_jobs_changed(struct sched *s);
 /* A job stopped waiting, or it changed whether a job can ever fit. */
 void on_waiting_changed(struct sched *s);
+/* Something else changed that decides which job is first under a limit. */
+void on_first_jobs_outdated(struct sched *s);
 /* The GPUs or the attained service of running jobs changed. */
 void on_holdings_changed(struct sched *s);
 /* The CPUs or RAM of running jobs changed. */

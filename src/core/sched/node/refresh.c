@@ -63,14 +63,18 @@ bool sched_node_needs(struct sched *s, const struct inventory *inv, uint64_t id,
 /* ---- headroom ---- */
 
 /* Nothing is kept for a job that another limit blocks, or whose start time cannot be known. */
-static bool may_be_first(const struct sched *s, const struct inventory *inv,
-                         const struct job_group *g)
+static bool may_be_first(struct sched *s, const struct inventory *inv, const struct entry *e,
+                         struct now now)
 {
+    const struct job_group *g = e->group;
     const struct limit_counter *full = limit_counters_check(g).counter;
     const struct request *r = &g->query->request;
-    return (!full || full->headroom) && !node_exceeds_capacity(s, &g->query->requested) &&
-           (inv->counted_gpus || r->kind == REQUEST_NOTHING ||
-            place_fits_at(inv, r, NULL, INT64_MAX - 1));
+    if ((full && !full->headroom) || node_exceeds_capacity(s, &g->query->requested))
+        return false;
+    if (!first_job_is_spared(s, inv, e, now.boot_us))
+        return false;
+    return inv->counted_gpus || r->kind == REQUEST_NOTHING ||
+           place_fits_at(inv, r, NULL, INT64_MAX - 1);
 }
 
 static bool is_oversized(const struct job_group *g)
@@ -80,13 +84,14 @@ static bool is_oversized(const struct job_group *g)
 }
 
 /* As with a reservation, a large request stays first when others gain priority. */
-static bool stays_first(const struct sched *s, const struct inventory *inv, const struct entry *e)
+static bool stays_first(struct sched *s, const struct inventory *inv, const struct entry *e,
+                        struct now now)
 {
     if (!e || e->state != ENTRY_PENDING || !is_oversized(e->group) ||
         !limit_counters_include(e->group, &s->headroom.scope.counter))
         return false;
     struct limit_excess x = limit_counters_check(e->group);
-    return (x.counter && x.counter->spread && !x.reserved_for) || may_be_first(s, inv, e->group);
+    return (x.counter && x.counter->spread && !x.reserved_for) || may_be_first(s, inv, e, now);
 }
 
 /* A job loses its reservation once a limit blocks it, so room is kept for it. */
@@ -126,18 +131,19 @@ bool headroom_choose_first(struct sched *s, const struct inventory *inv, struct 
                 continue;
             priority_refresh(s, inv, now);
             if ((!best || priority_before(s, g->first, best->first, now.boot_us)) &&
-                may_be_first(s, inv, g))
+                may_be_first(s, inv, g->first, now))
                 best = g;
         }
     if (!h->contended)
         return before != 0;
     const struct entry *first = before ? entries_get(&s->entries, before) : NULL;
-    if (!stays_first(s, inv, first))
+    if (!stays_first(s, inv, first, now))
         first = first_reserved(s);
     if (best && (!first || job_group_compare(best, first->group) < 0))
         first = best->first;
     if (first)
         set_first(s, first);
+    on_first_jobs_outdated(s);
     return before && before != h->first.job;
 }
 

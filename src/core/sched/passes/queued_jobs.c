@@ -30,7 +30,7 @@ static void reserve_ahead_of(struct sched *s, const struct inventory *inv, const
 /* Reserves for the first job of a query, unless a limit has blocked its group in this cycle. */
 static void reserve(struct sched *s, const struct inventory *inv, struct entry *e, struct now now)
 {
-    if (last_gpu_confines(e->group, 0))
+    if (last_gpu_confines(e->group, 0) || !first_job_is_spared(s, inv, e, now.boot_us))
         return;
     if (reservation_find(s, e) == SIZE_MAX && !e->group->query->reserved_jobs &&
         e->group->limited < s->begun && !soft_limit_exceeded(s, inv, e->group, NULL))
@@ -183,7 +183,7 @@ static bool fit_to_limits(struct sched *s, const struct inventory *inv, struct e
 {
     struct job_group *g = e->group;
     uint64_t limited = g->limited;
-    if (!pass_exceeds_limit(s, e, d))
+    if (!pass_exceeds_limit(s, inv, e, now, d))
         return true;
     size_t steps = inv->counted_gpus ? 0 : s->timed_reservations.step_count;
     int64_t most = fit_query_result(s, g->query) == FIT_SHORT_ONLY ? g->query->short_us : INT64_MAX;
@@ -193,7 +193,7 @@ static bool fit_to_limits(struct sched *s, const struct inventory *inv, struct e
             continue;
         us = MIN_OF(us, pass_node_runtime_us(s, inv, g->query, &d->place, NODE_VIEW_ALL, now));
         struct entry *first = us < g->shortest_us ? NULL : job_group_first_within(g, us);
-        if (first && !limit_counters_check_job(s, first, &d->place).counter) {
+        if (first && pass_is_within_limits(s, inv, first, &d->place, now)) {
             d->job_id = first->id;
             g->limited = limited;
             return true;

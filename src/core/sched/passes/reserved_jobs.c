@@ -142,7 +142,7 @@ static bool try_reserved(struct sched *s, const struct inventory *inv, size_t at
         e = transfer_to_first(s, inv, at, &d->place, now);
         d->job_id = e->id;
     }
-    if (verdict == PLACE_NOW && !pass_exceeds_limit(s, e, d))
+    if (verdict == PLACE_NOW && !pass_exceeds_limit(s, inv, e, now, d))
         return true;
     if (verdict == PLACE_LATER) {
         keep_waiting(s, inv, e, may_fit, now);
@@ -201,7 +201,7 @@ static bool try_untimed_reservation(struct sched *s, const struct inventory *inv
         return false;
     }
     enum place_verdict verdict = place_untimed(s, inv, e, level, now, ret);
-    if (verdict == PLACE_NOW && !pass_exceeds_limit(s, e, ret))
+    if (verdict == PLACE_NOW && !pass_exceeds_limit(s, inv, e, now, ret))
         return true;
     if (verdict != PLACE_LATER) {
         untimed_reservation_clear(s);
@@ -258,7 +258,7 @@ bool pass_try_preemptor(struct sched *s, const struct inventory *inv, struct now
     if (place_request(inv, &q->request, &rules, &ret->place, &ret->plan, NULL) == PLACE_NOW) {
         struct node_need need = node_need_for_placement(s, e->group->query, &ret->place);
         bool room = node_fits_now(s, &need);
-        if (room && !pass_exceeds_limit(s, e, ret))
+        if (room && !pass_exceeds_limit(s, inv, e, now, ret))
             return true;
         if (!room)
             sched_decision_done(ret);

@@ -1,5 +1,7 @@
 #include "core/sched/passes/start_checks.h"
 
+#include "core/sched/limits/prospect.h"
+
 #define ROUNDS_MAX 1000
 
 bool pass_must_restart(struct sched *s)
@@ -79,10 +81,19 @@ bool pass_record_result(struct sched *s, const struct inventory *inv, struct fit
     return most < limit_us;
 }
 
-bool pass_exceeds_limit(struct sched *s, struct entry *e, struct sched_decision *d)
+bool pass_is_within_limits(struct sched *s, const struct inventory *inv, const struct entry *e,
+                           const struct placement *p, struct now now)
 {
-    if (!e->group->counter_count || !limit_counters_check_job(s, e, &d->place).counter)
+    return !limit_counters_check_job(s, e, p).counter &&
+           e->limit_us <= first_job_allows_us(s, inv, e, p, now.boot_us, NULL);
+}
+
+bool pass_exceeds_limit(struct sched *s, const struct inventory *inv, struct entry *e,
+                        struct now now, struct sched_decision *d)
+{
+    if (!e->group->counter_count || pass_is_within_limits(s, inv, e, &d->place, now))
         return false;
+    prospect_note_refusal(s, e->group, &d->place);
     e->group->limited = s->cycle;
     if (e->group->query->long_job)
         pass_refuse_provisionally(s);

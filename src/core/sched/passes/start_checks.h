@@ -36,7 +36,11 @@ int64_t pass_node_runtime_us(struct sched *s, const struct inventory *inv, struc
  */
 bool pass_record_result(struct sched *s, const struct inventory *inv, struct fit_query *q,
                         size_t level, int64_t limit_us, struct now now);
-/* True if this placement would exceed a limit. The group is then skipped for this cycle. */
-bool pass_exceeds_limit(struct sched *s, struct entry *e, struct sched_decision *d);
+/* True if a start at `p` exceeds no limit, and leaves room for the first job of each. */
+bool pass_is_within_limits(struct sched *s, const struct inventory *inv, const struct entry *e,
+                           const struct placement *p, struct now now);
+/* True if the limits refuse this placement. The group is then skipped for this cycle. */
+bool pass_exceeds_limit(struct sched *s, const struct inventory *inv, struct entry *e,
+                        struct now now, struct sched_decision *d);
 
 #endif

@@ -47,6 +47,8 @@ static enum sched_free_gpu_rule place_larger(struct sched *s, const struct inven
     if (limit_counters_check_placement(e->group, &d.place).counter ||
         limit_counters_check_reserved(s, e, &d.place, NULL).counter)
         return FREE_GPU_LIMIT;
+    if (e->limit_us > first_job_allows_us(s, inv, e, &d.place, now.boot_us, NULL))
+        return FREE_GPU_LIMIT;
     struct node_need need = node_need_for_placement(s, e->group->query, &d.place);
     if (node_max_runtime_us(s, &need, view, now) < e->limit_us)
         return FREE_GPU_NODE;
@@ -352,6 +354,7 @@ bool whole_gpu_fallback(struct sched *s, const struct inventory *inv, struct now
             offer_query(s, inv, q, now, &best);
     for (size_t i = 0; i < reserved->count; i++)
         job_group_enqueue(reserved->list[i].entry);
+    on_first_jobs_outdated(s);
     best.decision.backfill = s->passed_over;
     if (best.entry)
         *ret = best.decision;

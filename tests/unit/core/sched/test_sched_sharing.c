@@ -2,6 +2,8 @@
 #include "lib/assert_range.h"
 #include "lib/queued_server.h"
 
+#include "core/sched/order/next_job.h"
+
 #include <errno.h>
 #include <math.h>
 
@@ -488,7 +490,10 @@ static void who_comes_up_to_a_limit_loses_the_reservation(void **state)
     cycle();
     assert_int_equal(why(2).why, WHY_RESERVED);
     submit(3, "lab", ALICE, (struct request){ .kind = REQUEST_NOTHING, .count = 1 });
-    cycle(); /* needs no card, so it starts; now alice runs her one job */
+    cycle();
+    assert_int_equal(why(3).why, WHY_LIMIT);
+    sched_set_order(queue, 2, 10);
+    cycle(); /* it is first now and needs no card, so it starts; alice runs her one job */
     assert_starts(1, 3);
     submit(4, "guests", CAROL, ask_gpus(4));
     cycle();

@@ -1,0 +1,49 @@
+/*
+ * first_job.h - the first job in line keeps its place under each limit. Private to core/sched.
+ *
+ * A later job that the same limit counts must leave room for the first job. It may use that room
+ * only if its time limit ends before the running jobs could have made the room.
+ *
+ * The first job of a limit counter is the one with the highest priority that needs more of the
+ * limit than it gets from the running jobs that it waits for. So the next task of a sweep that is
+ * at its user's limit keeps nothing in its account's limit. Nothing is kept for a job that cannot
+ * start even after all other jobs have ended. Replicas, preemptors and jobs with a reservation need
+ * not leave room, so a job that must leave room gets no reservation.
+ *
+ * The choice follows from the queue alone, and is made when a check needs it. The limits on all
+ * long jobs together keep particular GPUs, or shrink defaults, and so make their own choice
+ * (long_jobs.h, node/headroom.h).
+ *
+ *     if (e->limit_us > first_job_allows_us(s, inv, e, NULL, now.boot_us, NULL))
+ *         …the job waits…
+ */
+#ifndef DIVVY_CORE_SCHED_LIMITS_FIRST_JOB_H
+#define DIVVY_CORE_SCHED_LIMITS_FIRST_JOB_H
+
+#include "core/sched/limit_counter.h"
+
+/* Call these when a group is created and before it is freed. */
+void first_job_add_group(struct job_group *g);
+void first_job_remove_group(const struct job_group *g);
+
+/*
+ * Returns the longest time limit with which pending job `e` may start now at `p` (NULL: at its
+ * smallest fit). INT64_MAX: it takes no other job's room. Otherwise this fills `ret`, which may be
+ * NULL. The job must be within its limits.
+ */
+int64_t first_job_allows_us(struct sched *s, const struct inventory *inv, const struct entry *e,
+                            const struct placement *p, int64_t now_us, struct limit_excess *ret);
+/* True if the job takes no other job's room, whenever it starts. */
+bool first_job_is_spared(struct sched *s, const struct inventory *inv, const struct entry *e,
+                         int64_t now_us);
+
+/* When the limits have room for a pending job. */
+struct limit_outlook {
+    uint64_t job_ahead; /* goes first under a limit that blocks it; 0: none */
+    uint64_t last_job;  /* the last of the running jobs that it waits for; 0: none or unknown */
+    int64_t room_us;    /* when that job reaches its time limit; INT64_MAX: it has none */
+};
+struct limit_outlook first_job_outlook(struct sched *s, const struct inventory *inv,
+                                       const struct entry *e, int64_t now_us);
+
+#endif

@@ -1,0 +1,290 @@
+/* The first job in line keeps its place under a quota of four of eight GPUs. */
+#include "lib/queued_server.h"
+
+#include <string.h>
+
+#define TASK_US (12 * CLOCK_HOUR)
+#define TEST_US (10 * CLOCK_MINUTE)
+enum { HEAVY, LIGHT, THIRD, OUTSIDER };
+
+static void begin_with(const struct sched_policy *policy, const struct limits *each_user)
+{
+    struct limits quota = LIMITS_NONE;
+    quota.compute_ppm = 4 * PPM;
+    begin_server(policy);
+    sched_set_account(
+        queue, &(struct sched_account_config){
+                   .name = "vision", .weight = 1, .limits = &quota, .user_limits = each_user });
+    for (size_t i = 0; i < 8; i++)
+        (void)inventory_add(&inv, gpu_model_a100_80());
+}
+
+static void begin(void)
+{
+    begin_with(&(struct sched_policy)SCHED_POLICY_DEFAULT, NULL);
+}
+
+static struct sched_job job_of(uint64_t id, uid_t user, int64_t limit_us, uint32_t gpus)
+{
+    static const char *const names[] = { "alice", "bob", "carol", "dave" };
+    limits[id] = limit_us;
+    return (struct sched_job){ .id = id,
+                               .uid = 1000 + user,
+                               .user = names[user],
+                               .account = user == OUTSIDER ? "nlp" : "vision",
+                               .request = ask_gpus(gpus),
+                               .submit_us = now.boot_us,
+                               .limit_us = limit_us };
+}
+
+static void add(struct sched_job job)
+{
+    sched_add(queue, &job);
+}
+
+static void submit(uint64_t id, uid_t user, int64_t limit_us, uint32_t gpus)
+{
+    pass(CLOCK_MINUTE);
+    add(job_of(id, user, limit_us, gpus));
+    cycle();
+}
+
+static void finish(uint64_t id)
+{
+    pass(CLOCK_MINUTE);
+    end(id);
+    cycle();
+}
+
+static bool is_told(uint64_t id, const char *words)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    struct told x = why(id);
+    format_reason_as(&t, &x.reason, WORDING_STANDARD, now);
+    return strstr(t.buf, words);
+}
+
+/* Tasks 1 to 4 run, 5 to 8 wait, and job 20 with two GPUs is first in line. */
+static void sweep_and_wide_job(int64_t task_us)
+{
+    for (uint64_t id = 1; id <= 8; id++)
+        submit(id, HEAVY, task_us, 1);
+    submit(20, LIGHT, CLOCK_HOUR, 2);
+    assert_starts(1, 2, 3, 4);
+}
+
+static void a_sweep_leaves_room_for_a_wider_job(void **state)
+{
+    (void)state;
+    begin();
+    sweep_and_wide_job(TASK_US);
+    finish(1);
+    assert_starts();
+    assert_int_equal(why(5).why, WHY_LIMIT);
+    assert_true(is_told(5, "3 in use, 1 requested; #20 goes first"));
+    finish(2);
+    finish(20);
+    assert_starts(20, 5, 6);
+}
+
+static void tasks_without_a_time_limit_do_so_too(void **state)
+{
+    (void)state;
+    begin();
+    submit(30, OUTSIDER, 0, 4);
+    assert_starts(30);
+    sweep_and_wide_job(0);
+    finish(1);
+    finish(2);
+    assert_starts(20);
+}
+
+static void only_the_first_job_is_told_a_time(void **state)
+{
+    (void)state;
+    begin();
+    sweep_and_wide_job(TASK_US);
+    assert_int_equal(why(20).limit_frees_us, CLOCK_DAY + 2 * CLOCK_MINUTE + TASK_US);
+    assert_true(is_told(20, "when #2 ends at the latest, unless a job with a higher"));
+    assert_true(is_told(5, "; #20 goes first"));
+    assert_false(is_told(5, "below the limit"));
+}
+
+static void a_job_that_ends_in_time_uses_the_room(void **state)
+{
+    (void)state;
+    begin();
+    sweep_and_wide_job(TASK_US);
+    finish(1);
+    submit(9, HEAVY, TEST_US, 1);
+    assert_starts(9);
+    finish(9);
+    finish(2);
+    assert_starts(20);
+}
+
+static void jobs_that_the_limit_does_not_count_are_not_delayed(void **state)
+{
+    (void)state;
+    begin();
+    sched_set_usage(queue, "nlp", 1000 + OUTSIDER, "dave", 100.0 * CLOCK_DAY, now.boot_us);
+    sweep_and_wide_job(TASK_US);
+    finish(1);
+    submit(30, OUTSIDER, TASK_US, 5);
+    assert_starts(30);
+}
+
+static void a_job_that_waits_for_gpus_keeps_its_room_and_its_reservation(void **state)
+{
+    (void)state;
+    begin();
+    submit(30, OUTSIDER, TASK_US, 6);
+    submit(20, LIGHT, CLOCK_HOUR, 4);
+    submit(21, LIGHT, 2 * CLOCK_HOUR, 1);
+    assert_int_equal(why(20).why, WHY_RESERVED);
+    finish(30);
+    assert_starts(30, 20);
+}
+
+static void a_sweep_at_its_users_limit_keeps_nothing_from_the_group(void **state)
+{
+    struct limits each = LIMITS_NONE;
+    struct sched_policy fifo = SCHED_POLICY_DEFAULT;
+    (void)state;
+    each.running = 2;
+    fifo.order.share = 0;
+    begin_with(&fifo, &each);
+    for (uint64_t id = 1; id <= 4; id++)
+        submit(id, HEAVY, TASK_US, 1);
+    submit(10, LIGHT, CLOCK_DAY, 1);
+    submit(11, LIGHT, CLOCK_DAY, 1);
+    assert_starts(1, 2, 10, 11);
+    submit(20, THIRD, CLOCK_HOUR, 2);
+    submit(21, LIGHT, 2 * CLOCK_DAY, 1);
+    finish(10);
+    finish(11);
+    assert_starts(20);
+}
+
+static void a_job_that_is_larger_than_the_limit_keeps_nothing(void **state)
+{
+    (void)state;
+    begin();
+    submit(20, LIGHT, CLOCK_HOUR, 5); /* as after a reload */
+    submit(21, LIGHT, TASK_US, 4);
+    assert_starts(21);
+    assert_true(is_told(20, "cannot start unless the limit is raised"));
+    assert_int_equal(why(20).limit_frees_us, 0);
+    assert_false(sched_reservation(queue, 0, &(struct sched_reservation){ .job_id = 0 }));
+}
+
+/* Its smallest fit is a slice, but no GPU may be partitioned. */
+static void nor_does_a_job_whose_only_placement_is_larger(void **state)
+{
+    struct limits each = LIMITS_NONE;
+    (void)state;
+    each.running = 1;
+    each.compute_ppm = PPM / 2;
+    begin_with(&(struct sched_policy)SCHED_POLICY_DEFAULT, &each);
+    for (size_t i = 0; i < inv.gpu_count; i++)
+        inv.gpus[i].mode = MODE_WHOLE;
+    struct sched_job job = job_of(20, LIGHT, CLOCK_HOUR, 1);
+    job.request = (struct request){ .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = 8 * GIB };
+    add(job);
+    job = job_of(21, LIGHT, CLOCK_HOUR, 1);
+    job.request = (struct request){ .kind = REQUEST_NOTHING, .count = 1 };
+    add(job);
+    cycle();
+    assert_starts(21);
+}
+
+static void nor_does_a_job_that_needs_failed_gpus(void **state)
+{
+    (void)state;
+    begin();
+    for (size_t i = 0; i < 5; i++)
+        inv.gpus[i].quarantined = true;
+    submit(20, LIGHT, CLOCK_HOUR, 4);
+    submit(21, LIGHT, TASK_US, 1);
+    assert_starts(21);
+}
+
+static void nor_does_a_job_that_waits_for_a_service(void **state)
+{
+    (void)state;
+    begin();
+    struct sched_job replica = job_of(1, HEAVY, 0, 1);
+    text_fit(replica.service, sizeof replica.service, "chat");
+    add(replica);
+    cycle();
+    submit(20, LIGHT, CLOCK_HOUR, 4);
+    submit(21, LIGHT, TASK_US, 1);
+    assert_starts(1, 21);
+}
+
+/* Job 3 precedes job 1 by its nice value, 1 precedes 2, and 2 precedes 3. */
+static void a_circle_in_the_order_blocks_nobody(void **state)
+{
+    struct limits one = LIMITS_NONE;
+    struct sched_policy fifo = SCHED_POLICY_DEFAULT;
+    struct qos q;
+    (void)state;
+    one.running = 1;
+    fifo.order.share = 0;
+    begin_with(&fifo, &one);
+    sched_set_account(queue, &(struct sched_account_config){ .name = "nlp", .weight = 1 });
+    qos_init(&q, "single");
+    q.limits = one;
+    sched_set_qos(queue, &q);
+    qos_done(&q);
+    struct sched_job jobs[] = { job_of(1, HEAVY, TASK_US, 4), job_of(2, LIGHT, TASK_US, 4),
+                                job_of(3, HEAVY, TASK_US, 4) };
+    jobs[0].nice = 1;
+    jobs[1].qos = jobs[2].qos = "single";
+    for (size_t i = 0; i < 3; i++)
+        add(jobs[i]);
+    cycle();
+    assert_int_equal(start_count, 1);
+}
+
+static void a_users_later_jobs_leave_room_under_the_soft_limit(void **state)
+{
+    struct limits each = LIMITS_NONE;
+    struct sched_policy fifo = SCHED_POLICY_DEFAULT;
+    (void)state;
+    fifo.order.share = 0;
+    each.compute_part_ppm = PPM / 4;
+    begin_with(&fifo, NULL);
+    sched_set_limits(queue, NULL, &each);
+    submit(30, OUTSIDER, CLOCK_DAY, 6);
+    submit(1, HEAVY, TASK_US, 1);
+    submit(2, HEAVY, TASK_US, 1);
+    submit(3, HEAVY, TASK_US, 2);
+    submit(4, HEAVY, TASK_US, 1);
+    submit(20, LIGHT, CLOCK_HOUR, 3); /* waits for job 30 */
+    finish(1);
+    finish(2);
+    assert_starts(30, 1, 2, 3);
+}
+
+#define TEST(f) cmocka_unit_test_teardown(f, end_server)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_sweep_leaves_room_for_a_wider_job),
+        TEST(tasks_without_a_time_limit_do_so_too),
+        TEST(only_the_first_job_is_told_a_time),
+        TEST(a_job_that_ends_in_time_uses_the_room),
+        TEST(jobs_that_the_limit_does_not_count_are_not_delayed),
+        TEST(a_job_that_waits_for_gpus_keeps_its_room_and_its_reservation),
+        TEST(a_sweep_at_its_users_limit_keeps_nothing_from_the_group),
+        TEST(a_job_that_is_larger_than_the_limit_keeps_nothing),
+        TEST(nor_does_a_job_whose_only_placement_is_larger),
+        TEST(nor_does_a_job_that_needs_failed_gpus),
+        TEST(nor_does_a_job_that_waits_for_a_service),
+        TEST(a_circle_in_the_order_blocks_nobody),
+        TEST(a_users_later_jobs_leave_room_under_the_soft_limit),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
