@@ -447,11 +447,15 @@ static bool may_inherit(const struct world *w, const struct sched_decision *d,
                         const struct job *holder)
 {
     const struct job *j = &w->jobs[d->job_id];
-    return asks_same(w, holder, j) ||
-           (d->place.count && holder->request.count == j->request.count &&
-            !server_check_request(&holder->request, &d->place) &&
-            (!w->policy.node.mem_bytes || j->mem_bytes >= holder->mem_bytes) &&
-            (!w->policy.node.cpu_milli || j->cpu_milli >= holder->cpu_milli));
+    if (asks_same(w, holder, j))
+        return true;
+    if (!d->place.count || holder->request.count != j->request.count ||
+        server_check_request(&holder->request, &d->place))
+        return false;
+    struct sched_amount defaults = amount_on(w, &(struct job){ .request = j->request }, &d->place);
+    struct sched_amount needs = amount_on(w, holder, &d->place);
+    bool has_ram = j->mem_bytes >= holder->mem_bytes || defaults.mem_bytes >= needs.mem_bytes;
+    return has_ram && (j->cpu_milli >= holder->cpu_milli || defaults.cpu_milli >= needs.cpu_milli);
 }
 
 static void pass_promises_on(struct world *w, const struct sched_decision *d)

@@ -1,5 +1,6 @@
 #include "core/sched/reservations/successor.h"
 
+#include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/sched/blocked_capacity.h"
 #include "core/sched/internal.h"
@@ -29,11 +30,18 @@ static bool same_smallest_fit(const struct inventory_gpu *gpu, const struct requ
     return x[0].dominant_ppm == y[0].dominant_ppm;
 }
 
-/* A job with fewer CPUs or less RAM than the holder requests could starve it. */
-static bool needs_as_much_of_node(const struct fit_query *q, const struct fit_query *own)
+/*
+ * A job with fewer CPUs or less RAM than the holder requests could starve it. But the default comes
+ * with the GPUs, so each job counts as having at least that.
+ */
+static bool needs_as_much_of_node(const struct sched *s, const struct fit_query *q,
+                                  const struct fit_query *own)
 {
-    return q->requested.cpu_milli >= own->requested.cpu_milli &&
-           q->requested.mem_bytes >= own->requested.mem_bytes;
+    const struct fit_query plain = { .request = own->request, .need = own->need };
+    const struct node_need least = node_need_min(s, &plain);
+    const struct sched_amount defaults = node_amount(s, &least);
+    return MAX_OF(q->requested.cpu_milli, defaults.cpu_milli) >= own->requested.cpu_milli &&
+           MAX_OF(q->requested.mem_bytes, defaults.mem_bytes) >= own->requested.mem_bytes;
 }
 
 static bool fits_reserved_gpus_alike(const struct sched *s, const struct inventory *inv,
@@ -61,7 +69,8 @@ static bool asks_alike(const struct sched *s, const struct inventory *inv,
         return false;
     if (q->request.count != own->request.count)
         return false;
-    return needs_as_much_of_node(q, own) && fits_reserved_gpus_alike(s, inv, holder, &q->request);
+    return needs_as_much_of_node(s, q, own) &&
+           fits_reserved_gpus_alike(s, inv, holder, &q->request);
 }
 
 /* True if a reservation for `e` in the holder's position has the same start and placement. */
@@ -70,7 +79,7 @@ static bool gets_same(struct sched *s, const struct inventory *inv, const struct
 {
     size_t at = reservation_find(s, holder);
     if (at == SIZE_MAX)
-        return node_needs_equal(&e->group->query->requested, &holder->group->query->requested) &&
+        return needs_as_much_of_node(s, holder->group->query, e->group->query) &&
                e->group->query->need.dominant_ppm == holder->group->query->need.dominant_ppm;
     const struct reservation *b = &s->timed_reservations.list[at];
     struct reservation_position position = { .at = at, .taken = true, .serial = b->serial };
