@@ -32,6 +32,7 @@ struct running_job {
     struct sched_amount granted; /* upper bounds of its defaults in `need`; 0: none */
     struct ram_growth ram;       /* included in `need` */
     struct node_share surplus;   /* see headroom.h */
+    struct node_share counted;   /* its CPUs and RAM in the limit counters */
     struct sched_overtime overtime;
     bool leaving;        /* is being stopped */
     uint64_t leaves_for; /* the job that it is stopped for in overtime; 0: none */

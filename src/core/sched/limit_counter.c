@@ -163,6 +163,7 @@ struct demand {
     const struct request *request; /* NULL: the slices are in `place` */
     const struct placement *place;
     const struct job_group *group;
+    struct node_share node;
     bool reserved; /* the job has a reservation */
     bool granted;  /* see limit_counters_check_granted */
 };
@@ -175,9 +176,11 @@ static bool requests_whole_gpus(const struct job_group *g)
 
 static struct demand demand_of_place(const struct job_group *g, const struct placement *p)
 {
-    struct demand t = {
-        .compute_ppm = charge_compute_ppm(p), .mem_ppm = charge_mem_ppm(p), .place = p, .group = g
-    };
+    struct demand t = { .compute_ppm = charge_compute_ppm(p),
+                        .mem_ppm = charge_mem_ppm(p),
+                        .place = p,
+                        .group = g,
+                        .node = g->node };
     for (size_t i = 0; i < p->count; i++)
         t.gpus += p->items[i].kind == ALLOCATION_GPU || requests_whole_gpus(g);
     return t;
@@ -190,12 +193,20 @@ static struct demand demand_of_group(const struct job_group *g)
                             .mem_ppm = q->need.mem_ppm,
                             .gpus = q->need.gpus,
                             .request = &q->request,
-                            .group = g };
+                            .group = g,
+                            .node = g->node };
+}
+
+static struct demand demand_of_run(const struct entry *e)
+{
+    struct demand t = demand_of_place(e->group, &e->run->place);
+    t.node = e->run->counted;
+    return t;
 }
 
 static struct demand counted_by(const struct limit_counter *m, struct demand t)
 {
-    uint64_t node_ppm = limit_counter_ignores_node(m) ? 0 : node_share_max(t.group->node);
+    uint64_t node_ppm = limit_counter_ignores_node(m) ? 0 : node_share_max(t.node);
     t.compute_ppm = MAX_OF(t.compute_ppm, node_ppm);
     t.mem_ppm = MAX_OF(t.mem_ppm, node_ppm);
     t.gpus = MAX_OF(t.gpus, node_ppm / PPM);
@@ -236,7 +247,7 @@ void limit_counter_add(struct limit_counter *m, const struct job_group *g,
 
 void limit_counter_subtract(struct limit_counter *m, const struct entry *e)
 {
-    struct demand t = counted_by(m, demand_of_place(e->group, &e->run->place));
+    struct demand t = counted_by(m, demand_of_run(e));
     m->running--;
     m->gpus -= t.gpus;
     m->compute_ppm -= t.compute_ppm;
@@ -326,9 +337,9 @@ static bool check(const struct limit_counter *m, const struct demand *job, bool 
 }
 
 bool limit_counter_lacks_room(const struct limit_counter *m, const struct job_group *g,
-                              struct limit_excess *ret)
+                              const struct placement *p, struct limit_excess *ret)
 {
-    const struct demand t = demand_of_group(g);
+    const struct demand t = p ? demand_of_place(g, p) : demand_of_group(g);
     return !m->user_gpus && check(m, &t, false, ret);
 }
 
@@ -459,7 +470,8 @@ void limit_counters_charge(const struct sched *s, const struct entry *e)
 {
     const struct job_group *sh = e->group;
     const struct placement *p = &e->run->place;
-    struct demand t = demand_of_place(sh, p);
+    e->run->counted = dominant_share_with_ram(s, sh, e->run->ram.reserved_bytes);
+    struct demand t = demand_of_run(e);
     e->run->surplus = headroom_surplus(node_share_of(s, &e->run->need), sh->query, p);
     for (uint32_t i = 0; i < sh->counter_count; i++) {
         charge(sh->counters[i], &t);
@@ -595,7 +607,8 @@ uint64_t limit_excess_share(const struct limit_excess *x, const struct entry *e)
     struct limit_counter alone = { .limits = x->counter->limits,
                                    .spread = x->counter->spread,
                                    .user_gpus = x->counter->user_gpus };
-    limit_counter_add(&alone, e->group, &e->run->place);
+    const struct demand t = demand_of_run(e);
+    charge(&alone, &t);
     return limit_excess_use(x, &alone);
 }
 

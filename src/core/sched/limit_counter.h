@@ -141,9 +141,9 @@ void limit_counter_add(struct limit_counter *m, const struct job_group *g,
                        const struct placement *p);
 /* Takes off a running job that the counter includes. */
 void limit_counter_subtract(struct limit_counter *m, const struct entry *e);
-/* True if the group's minimum demand exceeds it, whichever GPUs it gets. Then fills `ret`. */
+/* True if the size of such a job exceeds it, whichever GPUs it is on. Then fills `ret`. */
 bool limit_counter_lacks_room(const struct limit_counter *m, const struct job_group *g,
-                              struct limit_excess *ret);
+                              const struct placement *p, struct limit_excess *ret);
 /* True if `then` and a job of the group have more of something that is limited than `m` has. */
 bool limit_counter_grows(const struct limit_counter *m, const struct limit_counter *then,
                          const struct job_group *g);

@@ -207,7 +207,7 @@ static void offer_limit(struct check *c, const struct limit_excess *excess, int6
 
 static struct limit_excess excess_on_joining(const struct check *c, struct limit_counter *m)
 {
-    struct job_group alone = { .counters = &m, .counter_count = 1, .node = c->e->group->node };
+    struct job_group alone = { .counters = &m, .counter_count = 1, .node = c->e->run->counted };
     if (m->headroom) /* its defaults can no longer shrink */
         alone.node = node_share_of(c->s, &c->e->run->need);
     struct limit_excess x = limit_counters_check_placement(&alone, &c->e->run->place);

@@ -66,7 +66,8 @@ static struct query query_at(struct sched *s, const struct inventory *inv, int64
 static bool lacks_room(const struct query *q, const struct limit_counter *m,
                        const struct job_group *g, struct limit_excess *ret)
 {
-    return limit_counter_lacks_room(m, g, ret) || soft_limit_lacks_room(q->s, q->inv, m, g, ret);
+    return limit_counter_lacks_room(m, g, NULL, ret) ||
+           soft_limit_lacks_room(q->s, q->inv, m, g, ret);
 }
 
 /* ---- the running jobs that a job waits for ---- */

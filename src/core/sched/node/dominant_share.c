@@ -20,13 +20,19 @@ struct node_share node_share_of(const struct sched *s, const struct node_need *n
                                   in_gpus(s, a.mem_bytes, s->policy.node.mem_bytes) } };
 }
 
-/* What the job has requested, or for a running one, the RAM reservation that it has grown to. */
+struct node_share dominant_share_with_ram(const struct sched *s, const struct job_group *g,
+                                          uint64_t reserved_bytes)
+{
+    struct node_share share = g->node;
+    if (reserved_bytes)
+        share.ppm[NODE_RAM] = in_gpus(s, reserved_bytes, s->policy.node.mem_bytes);
+    return share;
+}
+
 static struct node_share charged_share(const struct sched *s, const struct entry *e)
 {
-    struct node_share share = e->group->node;
-    if (e->state == ENTRY_RUNNING && e->run->ram.reserved_bytes)
-        share.ppm[NODE_RAM] = in_gpus(s, e->run->ram.reserved_bytes, s->policy.node.mem_bytes);
-    return share;
+    return dominant_share_with_ram(s, e->group,
+                                   e->state == ENTRY_RUNNING ? e->run->ram.reserved_bytes : 0);
 }
 
 /* Only the part beyond its GPUs is added, so that these keep the cost of their model. */

@@ -3,8 +3,8 @@
  *
  * Requested CPUs and RAM are measured in GPUs: on a server with four GPUs in the queue, half of the
  * RAM counts as two. A job counts as the largest of its three amounts. Defaults never count,
- * because they follow the job's GPUs. A RAM reservation that has grown (ram_growth.h) counts in
- * fair-share. headroom.h has the additional rule for long jobs.
+ * because they follow the job's GPUs. A RAM reservation that has grown (ram_growth.h) counts like a
+ * request. headroom.h has the additional rule for long jobs.
  */
 #ifndef DIVVY_CORE_SCHED_NODE_DOMINANT_SHARE_H
 #define DIVVY_CORE_SCHED_NODE_DOMINANT_SHARE_H
@@ -41,6 +41,9 @@ struct node_need;
 
 /* All zero without policy.dominant_charge. */
 struct node_share node_share_of(const struct sched *s, const struct node_need *n);
+/* What a job of the group counts as, if its RAM has grown to `reserved_bytes` (0: it has not). */
+struct node_share dominant_share_with_ram(const struct sched *s, const struct job_group *g,
+                                          uint64_t reserved_bytes);
 /* Sets the fair-share rate of a running job whose GPUs cost `cost_ppm`. Settle its leaf first. */
 void dominant_share_set_rate(const struct sched *s, const struct entry *e, uint64_t cost_ppm);
 /* sched_explain_charge, for a job of this group that has `gpu_ppm` of GPUs. */

@@ -2,6 +2,8 @@
 
 #include <assert.h>
 
+#include "base/macros.h"
+#include "core/job/charge.h"
 #include "core/sched/bookings/booking_windows.h"
 #include "core/sched/internal.h"
 
@@ -17,14 +19,10 @@ static struct entry *running_entry(const struct sched *s, uint64_t id)
 
 /* ---- accounting ---- */
 
-/* Returns true if the job's need has changed. */
-static bool recount(struct sched *s, const struct entry *e)
+static void recount(struct sched *s, const struct entry *e)
 {
     struct running_job *r = e->run;
-    uint64_t added = ram_growth_bytes_to_add(s, r);
-    if (added == r->ram.added_bytes)
-        return false;
-    if (added < r->ram.added_bytes)
+    if (ram_growth_bytes_to_add(s, r) < r->ram.added_bytes)
         reservation_note_freed(s, &r->place, entry_ends_us(e));
     limit_counters_release(e);
     node_job_ended(s, e);
@@ -33,21 +31,23 @@ static bool recount(struct sched *s, const struct entry *e)
     node_add(&s->node.held, &r->need);
     limit_counters_charge(s, e);
     on_jobs_changed(s);
-    return true;
 }
 
 bool sched_ram_set_used(struct sched *s, uint64_t id, uint64_t used_bytes)
 {
     const struct entry *e = running_entry(s, id);
     e->run->ram.used_bytes = used_bytes;
-    return recount(s, e);
+    if (ram_growth_bytes_to_add(s, e->run) == e->run->ram.added_bytes)
+        return false;
+    recount(s, e);
+    return true;
 }
 
 void sched_ram_reserve(struct sched *s, uint64_t id, uint64_t bytes, int64_t at_us)
 {
     const struct entry *e = running_entry(s, id);
     e->run->ram.reserved_bytes = bytes;
-    (void)recount(s, e); /* the caller schedules in any case */
+    recount(s, e);
     fairshare_leaf_settle(s, e->group->leaf, at_us);
     dominant_share_set_rate(s, e, e->run->cost_ppm);
     on_jobs_changed(s);
@@ -61,10 +61,32 @@ uint64_t sched_ram_with_margin(uint64_t used_bytes)
     return (bytes + GIB - 1) / GIB * GIB;
 }
 
+/* RAM that counts for no more than the job does already is within any limit. */
+static bool is_within_limits(const struct sched *s, const struct entry *e, uint64_t bytes)
+{
+    struct job_group grown = *e->group;
+    struct limit_excess x;
+    bool within = true;
+    grown.node = dominant_share_with_ram(s, e->group, bytes);
+    uint64_t before_ppm = MAX_OF(node_share_max(e->run->counted), charge_mem_ppm(&e->run->place));
+    if (node_share_max(grown.node) <= before_ppm)
+        return true;
+    for (uint32_t i = 0; within && i < grown.counter_count; i++) {
+        struct limit_counter others = *grown.counters[i];
+        if (others.spread || others.user_gpus || others.headroom) /* these are no quotas */
+            continue;
+        limit_counter_subtract(&others, e);
+        within = !limit_counter_lacks_room(&others, &grown, &e->run->place, &x);
+    }
+    return within;
+}
+
 static bool can_hold(struct sched *s, const struct entry *e, uint64_t bytes, struct now now)
 {
     struct window_user booking;
     struct node_view view = NODE_VIEW_ALL;
+    if (!is_within_limits(s, e, bytes))
+        return false;
     if (booking_user_of_job(s, e, &booking))
         view.user = &booking;
     /* Its use is held already, and a need of nothing would fit an overcommitted node. */

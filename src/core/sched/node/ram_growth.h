@@ -7,7 +7,7 @@
  *
  * The reservation grows like a GPU share (core/sched/resize.h): if a new job with the additional
  * RAM and the job's remaining time could start. It then stays until the attempt ends, and counts in
- * fair-share like a request (dominant_share.h).
+ * limits and fair-share like a request (dominant_share.h). So it does not grow past a limit.
  *
  *     sched_ram_set_used(s, id, used_bytes);
  *     uint64_t bytes = sched_ram_grown_bytes(s, inv, id, now);

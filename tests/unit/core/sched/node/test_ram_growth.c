@@ -212,6 +212,25 @@ static void nothing_is_reserved_where_ram_is_not_counted(void **state)
     assert_int_equal(held_gib(), 0);
 }
 
+static void the_reservation_does_not_grow_past_a_quota(void **state)
+{
+    struct limits each = LIMITS_NONE;
+    (void)state;
+    each.compute_ppm = 2 * PPM;
+    begin_with(256, true);
+    sched_set_limits(queue, NULL, &each);
+    submit(1, ALICE, 5 * HOUR, 1, 0);
+    assert_int_equal(use(1, 100), 110);
+    submit(2, ALICE, HOUR, 1, 0);
+    assert_int_equal(why(2).why, WHY_LIMIT);
+    assert_int_equal(use(1, 125), 125);
+    assert_int_equal(use(1, 130), 0);
+    assert_int_equal(reserved_gib(1), 125);
+    end(1);
+    submit(3, ALICE, HOUR, 1, 0);
+    assert_starts(1, 2, 3);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, end_server)
 
 int main(void)
@@ -229,6 +248,7 @@ int main(void)
         TEST(without_dominant_charge_it_is_free),
         TEST(a_recount_keeps_the_growth),
         TEST(nothing_is_reserved_where_ram_is_not_counted),
+        TEST(the_reservation_does_not_grow_past_a_quota),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
