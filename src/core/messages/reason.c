@@ -275,6 +275,7 @@ static void list_derived(struct clause_values *all, const struct formatter *f)
         { "latest_start", .us = c->until_wall_us - c->length_us },
         { "retry_in", .us = c->from_wall_us - f->now.wall_us + CLOCK_SECOND },
         { "whole_minutes", .us = c->length_us / CLOCK_MINUTE * CLOCK_MINUTE },
+        { "limits_gpus", .number = c->limit == LIMIT_GPUS },
         { "limits_submits", .number = c->limit == LIMIT_SUBMITS },
         { "limits_pending", .number = c->limit == LIMIT_PENDING },
         { "limits_time", .number = c->limit == LIMIT_TIME },

@@ -26,7 +26,8 @@
     " and use {used:gpus}; this job needs {requested:gpus}{requested>max?, so it runs after them}"
 #define OVERSIZED ", so the job cannot start unless the limit is raised"
 #define LAST_GPU                                                                                   \
-    "{user}'s jobs leave one GPU for other users, unless their --time is at most {length:limit}"
+    "{user}'s jobs leave one GPU{limits_gpus?| and its CPUs and RAM} for other users, unless "     \
+    "their --time is at most {length:limit}"
 
 static const char *const reasons[REASON_CODES] = {
     /* Causes. */

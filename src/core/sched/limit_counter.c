@@ -164,8 +164,9 @@ struct demand {
     const struct placement *place;
     const struct job_group *group;
     struct node_share node;
-    bool reserved; /* the job has a reservation */
-    bool granted;  /* see limit_counters_check_granted */
+    uint64_t beyond_ppm; /* set by counted_by */
+    bool reserved;       /* the job has a reservation */
+    bool granted;        /* see limit_counters_check_granted */
 };
 
 /* A full-size slice that replaces a requested GPU counts as that GPU. */
@@ -204,12 +205,16 @@ static struct demand demand_of_run(const struct entry *e)
     return t;
 }
 
+/* The spare GPU is about GPUs alone; headroom.h keeps its CPUs and RAM. */
 static struct demand counted_by(const struct limit_counter *m, struct demand t)
 {
-    uint64_t node_ppm = limit_counter_ignores_node(m) ? 0 : node_share_max(t.node);
+    uint64_t node_ppm = m->spread ? 0 : node_share_max(t.node);
+    uint64_t gpu_ppm = MAX_OF(t.compute_ppm, t.mem_ppm);
+    t.beyond_ppm = MAX_OF(node_ppm, gpu_ppm) - gpu_ppm;
     t.compute_ppm = MAX_OF(t.compute_ppm, node_ppm);
     t.mem_ppm = MAX_OF(t.mem_ppm, node_ppm);
-    t.gpus = MAX_OF(t.gpus, node_ppm / PPM);
+    if (!m->user_gpus)
+        t.gpus = MAX_OF(t.gpus, node_ppm / PPM);
     return t;
 }
 
@@ -234,6 +239,7 @@ static void charge(struct limit_counter *m, const struct demand *job)
     m->gpus += t->gpus;
     m->compute_ppm += t->compute_ppm;
     m->mem_ppm += t->mem_ppm;
+    m->beyond_ppm += t->beyond_ppm;
     for (uint32_t k = 0; k < m->limits->slice_count; k++)
         m->slices[k] += slices_of(t, m->limits->slices[k].profile);
 }
@@ -252,6 +258,7 @@ void limit_counter_subtract(struct limit_counter *m, const struct entry *e)
     m->gpus -= t.gpus;
     m->compute_ppm -= t.compute_ppm;
     m->mem_ppm -= t.mem_ppm;
+    m->beyond_ppm -= t.beyond_ppm;
     for (uint32_t k = 0; k < m->limits->slice_count; k++)
         m->slices[k] -= slices_of(&t, m->limits->slices[k].profile);
 }
@@ -304,6 +311,18 @@ static uint64_t added_spread_ppm(const struct limit_counter *m, const struct dem
     return t->mem_ppm >= (uint64_t)t->request->count * PPM ? t->mem_ppm : 0; /* whole GPUs */
 }
 
+/* `t` is counted already. A first job of any size may start, as may jobs with several GPUs. */
+static bool takes_last_gpus_part(const struct limit_counter *m, const struct demand *t,
+                                 struct limit_excess *x)
+{
+    bool is_single = t->place ? t->place->count == 1 : t->request->count == 1;
+    if (!is_single || !m->running || m->beyond_ppm + t->beyond_ppm == 0)
+        return false;
+    uint64_t max = last_gpu_max_ppm(m);
+    return over(x, m, LIMIT_COMPUTE, m->compute_ppm, t->compute_ppm, max) ||
+           over(x, m, LIMIT_MEMORY, m->mem_ppm, t->mem_ppm, max);
+}
+
 /* With `empty`, ignores the running jobs. */
 static bool check(const struct limit_counter *m, const struct demand *job, bool empty,
                   struct limit_excess *x)
@@ -314,7 +333,8 @@ static bool check(const struct limit_counter *m, const struct demand *job, bool 
         return headroom_exceeded(m->headroom, t->group, t->place, t->reserved, empty, x);
     if (m->user_gpus) {
         bool exempt = empty || t->reserved || t->granted;
-        return !exempt && last_gpu_exceeded(m, t->group, t->place, x);
+        return !exempt &&
+               (last_gpu_exceeded(m, t->group, t->place, x) || takes_last_gpus_part(m, t, x));
     }
     if (m->limit_scope->long_jobs)
         return !empty &&
@@ -340,7 +360,10 @@ bool limit_counter_lacks_room(const struct limit_counter *m, const struct job_gr
                               const struct placement *p, struct limit_excess *ret)
 {
     const struct demand t = p ? demand_of_place(g, p) : demand_of_group(g);
-    return !m->user_gpus && check(m, &t, false, ret);
+    if (!m->user_gpus)
+        return check(m, &t, false, ret);
+    const struct demand counted = counted_by(m, t);
+    return takes_last_gpus_part(m, &counted, ret);
 }
 
 static struct limit_excess check_replica(const struct job_group *sh, const struct demand *t)
@@ -614,7 +637,7 @@ uint64_t limit_excess_share(const struct limit_excess *x, const struct entry *e)
 
 int64_t limit_excess_ends_us(const struct sched *s, const struct limit_excess *x, uint64_t *ret_job)
 {
-    if (x->counter->user_gpus)
+    if (x->counter->user_gpus && x->kind == LIMIT_GPUS)
         return last_gpu_room_us(x, ret_job);
     if (x->counter->spread && x->kind == LIMIT_GPUS)
         return long_jobs_spread_ends_us(s, x, ret_job);

@@ -35,6 +35,7 @@ struct limit_counter {
     struct headroom *headroom;         /* only for the counter of headroom.h; else NULL */
     struct user_gpus *user_gpus;       /* only for the counters of last_gpu.h; else NULL */
     uint64_t spread_ppm;               /* the GPUs on which these jobs run, each counted whole */
+    uint64_t beyond_ppm;               /* what their CPUs and RAM count for beyond their GPUs */
     struct job_group **groups;         /* owned, like `first`; see limits/first_job.h */
     size_t group_count, group_alloc;
     struct first_job *first;
@@ -73,17 +74,13 @@ struct limit_excess {
     uint64_t reserved_for; /* the rest of the limit is reserved for this job; 0: none */
 };
 
-/* The spare GPU and the last GPU are about GPUs alone; headroom.h keeps their CPUs and RAM. */
-static inline bool limit_counter_ignores_node(const struct limit_counter *m)
-{
-    return m->spread || m->user_gpus;
-}
-
 /* True if a job's CPUs and RAM count as GPUs in that limit. */
 static inline bool limit_excess_counts_node(const struct limit_excess *x)
 {
-    return x->kind <= LIMIT_GPUS && !limit_counter_ignores_node(x->counter) &&
-           !x->counter->headroom;
+    const struct limit_counter *m = x->counter;
+    if (m->user_gpus)
+        return x->kind != LIMIT_GPUS;
+    return x->kind <= LIMIT_GPUS && !m->spread && !m->headroom;
 }
 
 /* Returns the counters for a job; the account and QOS may be NULL. The caller frees the list. */

@@ -43,7 +43,8 @@ static void explain_exceeded(struct sched *s, const struct inventory *inv, const
                              struct sched_explanation *x)
 {
     struct limit_outlook outlook = { .last_job = 0 };
-    if (over->counter->first && !e->group->query->replica)
+    bool is_confined = over->counter->user_gpus && over->kind == LIMIT_GPUS;
+    if (over->counter->first && !is_confined && !e->group->query->replica)
         outlook = first_job_outlook(s, inv, e, now.boot_us);
     if (!outlook.last_job) {
         explain_limit(s, e->group, over, now, x);

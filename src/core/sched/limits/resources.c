@@ -3,12 +3,12 @@
 
 static bool limits_compute(const struct limit_counter *m)
 {
-    return m->limits->compute_ppm != LIMIT_NONE || m->limits->compute_part_ppm;
+    return m->limits->compute_ppm != LIMIT_NONE || m->limits->compute_part_ppm || m->user_gpus;
 }
 
 static bool limits_memory(const struct limit_counter *m)
 {
-    return m->limits->mem_ppm != LIMIT_NONE;
+    return m->limits->mem_ppm != LIMIT_NONE || m->user_gpus;
 }
 
 bool limit_counter_limits_size(const struct limit_counter *m)

@@ -329,6 +329,12 @@ bool last_gpu_exceeded(const struct limit_counter *counter, const struct job_gro
     return true;
 }
 
+uint64_t last_gpu_max_ppm(const struct limit_counter *counter)
+{
+    const struct user_gpus *user = counter->user_gpus;
+    return applies_to(user) ? user->rule->max_gpus * PPM : LIMIT_NONE;
+}
+
 bool last_gpu_confines(const struct job_group *group, uint64_t reserved_gpus)
 {
     const struct limit_counter *counter = counter_of(group);

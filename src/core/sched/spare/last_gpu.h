@@ -9,6 +9,9 @@
  * the limit therefore gets no reservation. Because the limit counts GPUs and names none, the GPU
  * that is left can also be the spare of long_jobs.h.
  *
+ * That GPU keeps its part of the CPUs and RAM: with these counted as GPUs (node/dominant_share.h),
+ * the user's jobs must also stay within the limit.
+ *
  * A GPU with a replica, a lease or an outside program does not come free, so it cannot be the one
  * that is left.
  *
@@ -55,6 +58,8 @@ int64_t last_gpu_expires_us(const struct sched *s);
 /* True if a job of the group must not start at `place` (NULL: anywhere). Then fills `ret`. */
 bool last_gpu_exceeded(const struct limit_counter *counter, const struct job_group *group,
                        const struct placement *place, struct limit_excess *ret);
+/* The most that the user's jobs may count as with their CPUs and RAM; LIMIT_NONE: any. */
+uint64_t last_gpu_max_ppm(const struct limit_counter *counter);
 /* True if the group's jobs may take no further GPU once their user has got `reserved_gpus` more. */
 bool last_gpu_confines(const struct job_group *group, uint64_t reserved_gpus);
 /*
@@ -63,7 +68,7 @@ bool last_gpu_confines(const struct job_group *group, uint64_t reserved_gpus);
  */
 struct place_rules last_gpu_avoid(const struct inventory *inv, const struct job_group *group,
                                   const struct request *request, const struct place_rules *rules);
-/* limit_excess_ends_us, for this limit. */
+/* limit_excess_ends_us, for an excess of kind LIMIT_GPUS. */
 int64_t last_gpu_room_us(const struct limit_excess *excess, uint64_t *ret_job);
 
 #endif
