@@ -1,8 +1,8 @@
 /* Load balancing between shared GPUs. */
 #include "core/sched/load_balance.h"
 
+#include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
-#include "core/sched/long_jobs.h"
 
 static bool shares_contended_gpu(const struct inventory *inv, const struct placement *p)
 {
@@ -47,6 +47,29 @@ static bool place_beside_own_mps_jobs(const struct sched *s, const struct invent
            place_request(inv, &sh->query->request, &own, ret_place, ret_plan, NULL) == PLACE_NOW;
 }
 
+static bool runs_on(const struct sched *s, const struct limit_counter *m, uint32_t ordinal)
+{
+    for (const struct entry *e = s->runs; e; e = e->right)
+        for (size_t i = 0; i < e->run->place.count; i++)
+            if (e->run->place.items[i].ordinal == ordinal && limit_counters_include(e->group, m))
+                return true;
+    return false;
+}
+
+/* If the counter's jobs are on as many GPUs as its limit, bans all other GPUs. */
+static void confine(const struct sched *s, const struct inventory *inv,
+                    const struct limit_counter *m, enum gpu_restriction *bans)
+{
+    uint64_t max_ppm = MIN_OF(m->limits->compute_ppm, m->limits->mem_ppm), used = 0;
+    for (size_t i = 0; max_ppm != LIMIT_NONE && i < inv->gpu_count; i++)
+        used += runs_on(s, m, inv->gpus[i].gpu.ordinal);
+    if (!used || (used + 1) * PPM <= max_ppm)
+        return;
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (!runs_on(s, m, inv->gpus[i].gpu.ordinal))
+            bans[i] = RESTRICT_ALL;
+}
+
 enum place_verdict balance_place(const struct sched *s, const struct inventory *inv,
                                  const struct job_group *sh, const struct place_rules *rules,
                                  struct placement *ret_place, struct plan *ret_plan)
@@ -66,7 +89,9 @@ enum place_verdict balance_place(const struct sched *s, const struct inventory *
     struct plan plan;
     size_t size = inv->gpu_count * sizeof *rules->bans;
     auto_free enum gpu_restriction *bans = rules->bans ? mem_dup(rules->bans, size) : mem_new(size);
-    long_jobs_confine(s, inv, sh, bans);
+    for (uint32_t i = 0; i < sh->counter_count; i++)
+        if (sh->counters[i]->user)
+            confine(s, inv, sh->counters[i], bans);
     quiet.bans = bans;
     quiet.avoid_busy = true;
     if (place_request(inv, &q->request, &quiet, &place, &plan, NULL) != PLACE_NOW)

@@ -4,7 +4,7 @@
  * Shares are packed by tightest fit, which keeps whole GPUs free. Busy jobs on one GPU slow each
  * other down, though, so a share goes to a quieter GPU.
  * Among quiet GPUs, it prefers one without unmanaged processes.
- * A user's long jobs spread only over as many GPUs as long_jobs allows.
+ * A user's shares spread in this way only over as many GPUs as each of their limits allows.
  *
  * An MPS job is the exception: it joins its owner's other MPS jobs wherever their GPU has room.
  */

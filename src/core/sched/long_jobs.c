@@ -235,14 +235,6 @@ static bool drain_for_first(const struct sched *s, const struct limit_counter *m
 
 /* ---- the first pending job ---- */
 
-static struct limit_counter *counter_of(const struct limit_scope *f, const struct job_group *sh)
-{
-    for (size_t i = 0; i < sh->counter_count; i++)
-        if (sh->counters[i]->limit_scope == f)
-            return sh->counters[i];
-    return NULL;
-}
-
 static void update_all_users(struct sched *s, const struct inventory *inv)
 {
     struct limit_scope *f = &s->all_long_jobs;
@@ -332,28 +324,4 @@ void long_jobs_update(struct sched *s, const struct inventory *inv)
     set_user_limit(&s->multiday_jobs, max && max < PPM ? max : UINT64_MAX);
     /* A limit of the only GPU restricts nothing, but would deny waiting jobs a reservation. */
     set_user_limit(&s->long_jobs, gpus == 1 ? UINT64_MAX : MAX_OF(max, PPM));
-}
-
-static bool runs_on(const struct sched *s, const struct limit_counter *m, uint32_t ordinal)
-{
-    for (const struct entry *e = s->runs; e; e = e->right)
-        for (size_t i = 0; i < e->run->place.count; i++)
-            if (e->run->place.items[i].ordinal == ordinal &&
-                counter_of(m->limit_scope, e->group) == m)
-                return true;
-    return false;
-}
-
-void long_jobs_confine(const struct sched *s, const struct inventory *inv,
-                       const struct job_group *sh, enum gpu_restriction *bans)
-{
-    const struct limit_counter *m = counter_of(&s->long_jobs, sh);
-    uint64_t used = 0;
-    for (size_t i = 0; m && i < inv->gpu_count; i++)
-        used += runs_on(s, m, inv->gpus[i].gpu.ordinal);
-    if (!m || (used + 1) * PPM <= m->limits->compute_ppm)
-        return;
-    for (size_t i = 0; i < inv->gpu_count; i++)
-        if (!runs_on(s, m, inv->gpus[i].gpu.ordinal))
-            bans[i] = RESTRICT_ALL;
 }

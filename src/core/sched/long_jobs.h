@@ -84,11 +84,5 @@ const enum gpu_restriction *long_jobs_bans(const struct sched *s, const struct i
 /* limit_excess_ends_us, for an excess of kind LIMIT_GPUS on all_long_jobs. */
 int64_t long_jobs_spread_ends_us(const struct sched *s, const struct limit_excess *x,
                                  uint64_t *ret_job);
-/*
- * If the user's long jobs already occupy as many GPUs as the limit allows, sets RESTRICT_ALL for
- * all other GPUs, so that a share of this group does not spread there. `bans` has one item per GPU.
- */
-void long_jobs_confine(const struct sched *s, const struct inventory *inv,
-                       const struct job_group *sh, enum gpu_restriction *bans);
 
 #endif
