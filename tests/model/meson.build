@@ -6,6 +6,7 @@ model_tests = {
   'layout': [plan_dep, config_dep],
   'limits': sched_dep,
   'place': plan_dep,
+  'quotas': [sched_dep, messages_dep],
   'replicas': [sched_dep, messages_dep],
   'sched': [sched_dep, messages_dep],
   'service': service_dep,
