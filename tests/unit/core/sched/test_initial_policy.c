@@ -615,6 +615,108 @@ static void a_limit_on_one_placement_does_not_hold_up_a_job_placed_elsewhere(voi
     assert_starts(1, 4);
 }
 
+static void begin_with_cpus(size_t gpus)
+{
+    struct sched_policy policy = SCHED_POLICY_DEFAULT;
+    policy.long_jobs =
+        (struct sched_long_jobs){ .over_us = CLOCK_DAY, .spare_gpus = 1, .spare_auto = true };
+    policy.dominant_charge = true;
+    policy.node = (struct sched_node){ .cpu_milli = 32000, .cpu_shares = true, .shrink = true };
+    begin_server(&policy);
+    for (size_t i = 0; i < gpus; i++)
+        (void)inventory_add(&inv, gpu_model_rtx4090());
+}
+
+static void submit_with_cpus(uint64_t id, uid_t user, uint32_t cpus)
+{
+    pass(CLOCK_MINUTE);
+    struct sched_job job = job_of(id, user, 12 * HOUR, ask_gpus(1));
+    job.cpu_milli = cpus * 1000;
+    limits[id] = job.limit_us;
+    sched_add(queue, &job);
+    cycle();
+}
+
+static void a_request_within_the_default_puts_no_job_first(void **state)
+{
+    static const uint32_t cpus[][2] = { { 4, 0 }, { 4, 2 }, { 0, 2 }, { 32, 0 } };
+    for (size_t i = 0; i < sizeof cpus / sizeof *cpus; i++) {
+        begin_with_cpus(1);
+        submit_with_cpus(1, ALICE, cpus[i][0]);
+        submit_with_cpus(2, ALICE, cpus[i][0]);
+        submit_with_cpus(3, BOB, cpus[i][1]);
+        end(1);
+        cycle();
+        assert_starts(1, 3);
+        end_server(state);
+    }
+}
+
+static void a_request_beyond_the_default_keeps_its_reservation(void **state)
+{
+    (void)state;
+    begin_with_cpus(2);
+    submit_with_cpus(1, ALICE, 16);
+    submit_with_cpus(2, ALICE, 32);
+    submit_with_cpus(3, BOB, 0);
+    end(1);
+    cycle();
+    assert_starts(1, 2);
+}
+
+static void a_sweep_leaves_the_cpus_of_the_last_gpu(void **state)
+{
+    (void)state;
+    begin_with_cpus(4);
+    submit_with_cpus(1, BOB, 0);
+    end(1);
+    for (uint64_t id = 2; id <= 5; id++)
+        submit_with_cpus(id, ALICE, 10);
+    assert_non_null(strstr(why(4).text, "leave one GPU and its CPUs and RAM"));
+    submit_with_cpus(6, BOB, 8);
+    assert_starts(1, 2, 3, 6);
+}
+
+static void a_task_with_many_cpus_is_not_starved_by_its_owners_sweep(void **state)
+{
+    (void)state;
+    begin_with_cpus(4);
+    submit_with_cpus(1, BOB, 0);
+    end(1);
+    submit_with_cpus(2, ALICE, 0);
+    submit_with_cpus(3, ALICE, 28);
+    submit_with_cpus(4, ALICE, 0);
+    end(2);
+    cycle();
+    assert_starts(1, 2, 3);
+}
+
+/* Returns the number of GPUs that two busy halves of one user occupy. */
+static size_t gpus_of_two_halves(uint64_t quota_ppm)
+{
+    struct limits each = LIMITS_NONE;
+    each.compute_ppm = quota_ppm;
+    begin_auto(0, 2);
+    sched_set_limits(queue, NULL, &each);
+    inv.gpus[0].mode = inv.gpus[1].mode = MODE_SHARED;
+    submit(1, ALICE, HOUR, ask_mem(10));
+    for (size_t i = 0; i < 2; i++)
+        inv.gpus[i].busy = inv.gpus[i].share_count;
+    submit(2, ALICE, HOUR, ask_mem(10));
+    assert_starts(1, 2);
+    size_t gpus = (size_t)(inv.gpus[0].share_count > 0) + (inv.gpus[1].share_count > 0);
+    end_server(NULL);
+    return gpus;
+}
+
+static void busy_shares_spread_over_no_more_gpus_than_the_quota(void **state)
+{
+    (void)state;
+    assert_int_equal(gpus_of_two_halves(PPM), 1);
+    assert_int_equal(gpus_of_two_halves(2 * PPM), 2);
+    assert_int_equal(gpus_of_two_halves(LIMIT_NONE), 2);
+}
+
 #define TEST(f) cmocka_unit_test_teardown(f, end_server)
 
 int main(void)
@@ -656,6 +758,11 @@ int main(void)
         TEST(a_shorter_job_does_not_take_its_owners_reservation),
         TEST(a_limit_on_one_placement_does_not_hold_up_a_job_placed_elsewhere),
         TEST(time_limits_are_not_compared_between_users),
+        TEST(a_request_within_the_default_puts_no_job_first),
+        TEST(a_request_beyond_the_default_keeps_its_reservation),
+        TEST(a_sweep_leaves_the_cpus_of_the_last_gpu),
+        TEST(a_task_with_many_cpus_is_not_starved_by_its_owners_sweep),
+        TEST(busy_shares_spread_over_no_more_gpus_than_the_quota),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
