@@ -15,7 +15,9 @@ static void transfer_untimed(struct sched *s, const struct inventory *inv, struc
     int64_t gap_us = time_windows_shortest_gap_us(s); /* a longer job may be unable to use it */
     struct entry *e =
         reservation_successor(s, inv, holder, holder->limit_us <= gap_us ? gap_us : INT64_MAX, now);
-    if (reservation_find(s, e) == SIZE_MAX)
+    /* A job that was refused for good would lose it again, in each round of the cycle. */
+    bool refused = e->group->query->never || e->group->limited >= s->begun;
+    if (reservation_find(s, e) == SIZE_MAX && !refused)
         s->reservation.entry = e;
 }
 
