@@ -11,6 +11,7 @@
 #include "host/driver/internal.h"
 
 #define STATUS_MAX 65536
+#define FULL_PROFILE_ID 0 /* every model has it, whether or not its profiles are known yet */
 
 static bool lacks_sys_admin(const struct driver *d)
 {
@@ -20,6 +21,21 @@ static bool lacks_sys_admin(const struct driver *d)
         return false;
     const char *effective = proc_status_value(status, "CapEff");
     return effective && !(strtoull(effective, NULL, 16) >> CAP_SYS_ADMIN & 1);
+}
+
+/*
+ * Root in a user namespace has capabilities that the driver does not accept. With MIG on,
+ * slice_list.c has found that out. With MIG off, only the placements are denied to such a process.
+ */
+static bool driver_denies_changes(const struct library *lib, nvmlDevice_t dev, const struct gpu *c)
+{
+    nvmlGpuInstancePlacement_t list[GPU_MODEL_UNITS_MAX];
+    unsigned int count = GPU_MODEL_UNITS_MAX;
+    if (c->mig_now)
+        return c->slices_fixed;
+    return lib->nvmlDeviceGetGpuInstancePossiblePlacements_v2 &&
+           lib->nvmlDeviceGetGpuInstancePossiblePlacements_v2(dev, FULL_PROFILE_ID, list, &count) ==
+               NVML_ERROR_NO_PERMISSION;
 }
 
 static bool is_passed_through(const struct library *lib, nvmlDevice_t dev)
@@ -34,7 +50,7 @@ enum mig_obstacle driver_mig_obstacle(const struct driver *d, nvmlDevice_t dev, 
 {
     if (!c->mig_capable || c->vgpu_guest || c->health != GPU_OK)
         return OBSTACLE_NONE;
-    if (lacks_sys_admin(d) || c->slices_fixed)
+    if (lacks_sys_admin(d) || driver_denies_changes(&d->lib, dev, c))
         return OBSTACLE_PRIVILEGES;
     if (!gpu_model_mig_needs_reset(&c->gpu_model))
         return OBSTACLE_NONE;
