@@ -133,7 +133,7 @@ def xids(divvy, gpu):
 
 
 def reported_without_a_kernel_log(box, gpus):
-    box.machine.up(gpus, "--with", "faithful")
+    box.machine.up(gpus, "--with", "faithful", "--with", "holders")
     log = box.machine.folder / "root/dev/kmsg"
     log.unlink()
     log.symlink_to("/dev/null")
@@ -155,6 +155,9 @@ def test_an_xid_is_reported_once_if_it_comes_while_nvml_is_closed(box):
     odd_nvml.switch(box, "gap").touch()
     nvml(box, "create", 0, 14, 4, 1)
     harness.until(odd_nvml.switch(box, "closed").exists, "the session has ended")
+    descriptors = pathlib.Path(f"/proc/{watch_child(divvy)}/fd").iterdir()
+    held = {os.path.basename(os.readlink(path)) for path in descriptors}
+    assert held >= {"nvidia0", "nvidia1"}, "without persistence mode, the GPUs would shut down"
     box.machine.sim("fault", "gpu1", "xid:31")
     odd_nvml.switch(box, "gap").unlink()
     harness.until(lambda: profile_ids(divvy) == [9, 14], "both slices are listed")
