@@ -47,7 +47,9 @@ static bool is_replaced(const struct kernel_log *k)
 bool kernel_log_next(struct kernel_log *k, struct driver_event *ret)
 {
     char line[sizeof k->buf];
-    while (k->fd >= 0 && take_line(k, line)) {
+    if (k->fd < 0)
+        return false;
+    while (take_line(k, line)) {
         uint64_t number;
         if (!kernel_line_sequence(line, &number))
             continue;
@@ -60,7 +62,7 @@ bool kernel_log_next(struct kernel_log *k, struct driver_event *ret)
     }
     if (k->read > 1 && k->seen < k->read) /* a recreated simulator restarted the sequence */
         k->read = k->seen ? k->seen : 1;
-    if (k->fd >= 0 && is_replaced(k)) {
+    if (is_replaced(k)) {
         kernel_log_close(k);
         k->read = 0; /* the new file has its own sequence */
     }
