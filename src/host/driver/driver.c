@@ -95,6 +95,8 @@ static int start_library(struct driver *d, struct err *e)
     driver_report_progress(d, DRIVER_PROGRESS_START);
     int code = library_open(&d->lib, d->nvml, d->driver_root, driver_init_nvml, d, e);
     driver_report_progress(d, NULL);
+    d->reached = 0;
+    d->counted_boot_us = clock_now().boot_us;
     return code;
 }
 

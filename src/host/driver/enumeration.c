@@ -5,6 +5,7 @@
  */
 #include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/file.h"
 #include "base/parse/pci_address.h"
@@ -52,19 +53,47 @@ static void update_addresses(struct driver *d)
     d->addresses = leaves_any_closed(d) ? driver_list_addresses(d->driver_root) : NULL;
 }
 
+/* Such as "nvidia3", or NULL if the kernel module does not say. */
+static char *node_of(const struct driver *d, const char *address)
+{
+    auto_free char *tail = text_fmt(GPUS "/%s/information", address);
+    auto_free char *path = file_under(d->driver_root, tail);
+    auto_free char *text = NULL;
+    if (file_read(AT_FDCWD, path, 4096, &text, NULL, NULL) < 0 || !strstr(text, MINOR_KEY))
+        return NULL;
+    return text_fmt("nvidia%lu", strtoul(strstr(text, MINOR_KEY) + strlen(MINOR_KEY), NULL, 10));
+}
+
+/* In a container or a job, the kernel module also lists GPUs that NVML can never reach. */
+static bool may_open(const struct driver *d, const char *address)
+{
+    auto_free char *node = node_of(d, address);
+    auto_free char *dev = file_under(d->driver_root, "/dev");
+    auto_free char *path = node ? text_fmt("%s/%s", dev, node) : NULL;
+    return path && access(path, R_OK | W_OK) == 0;
+}
+
+bool driver_has_more_gpus(const struct driver *d, size_t count)
+{
+    char **addresses = driver_list_addresses(d->driver_root);
+    size_t usable = 0;
+    if (strv_count(addresses) > count)
+        for (char **address = addresses; *address; address++)
+            usable += !pci_address_in(d->ignored, *address) && may_open(d, *address);
+    strv_free(addresses);
+    return usable > count;
+}
+
 /* The nodes of the GPUs that are not ignored. False if one is unknown. */
 static bool list_nodes(const struct driver *d, char ***nodes)
 {
     for (char **address = d->addresses; address && *address; address++) {
-        auto_free char *tail = text_fmt(GPUS "/%s/information", *address);
-        auto_free char *path = file_under(d->driver_root, tail);
-        auto_free char *text = NULL;
         if (driver_leaves_closed(d, *address))
             continue;
-        if (file_read(AT_FDCWD, path, 4096, &text, NULL, NULL) < 0 || !strstr(text, MINOR_KEY))
+        char *node = node_of(d, *address);
+        if (!node)
             return false;
-        const char *minor = strstr(text, MINOR_KEY) + strlen(MINOR_KEY);
-        strv_add_take(nodes, text_fmt("nvidia%lu", strtoul(minor, NULL, 10)));
+        strv_add_take(nodes, node);
     }
     return true;
 }

@@ -84,8 +84,10 @@ struct driver {
     void *at_arg;
     struct cached_gpu *known;
     size_t known_count, known_alloc;
-    bool unloaded; /* the driver was unloaded; driver_ensure_open reopens it */
-    bool outdated; /* instances have changed; driver_ensure_current begins a new session */
+    bool unloaded;  /* the driver was unloaded; driver_ensure_open reopens it */
+    bool outdated;  /* instances have changed; driver_ensure_current begins a new session */
+    size_t reached; /* the most GPUs that a snapshot of this session has not found lost */
+    int64_t counted_boot_us;         /* when that was last compared with the kernel module's list */
     const struct event_cover *cover; /* may be NULL */
     void *cover_arg;
     nvmlEventSet_t events; /* NULL: not subscribed */
@@ -102,6 +104,8 @@ struct driver {
 int driver_ensure_open(struct driver *d, struct err *e);
 /* session.c: the same for a snapshot or a step. Invalidates all handles if it reopens NVML. */
 int driver_ensure_current(struct driver *d, struct err *e);
+/* Records which GPUs this session reaches. A session that lacks one is replaced from time to time. */
+void driver_note_reached(struct driver *d, const struct snapshot *s);
 /* Whether this session has listed the instances of any GPU. */
 bool driver_has_listed_instances(const struct driver *d);
 /* Reports which GPU the next calls concern; NULL: none. */
@@ -134,6 +138,8 @@ nvmlReturn_t driver_init_nvml(const struct library *lib, void *driver);
 bool driver_leaves_closed(const struct driver *d, const char *address);
 /* Has one of those switches ended, so that NVML must be initialized again to list its GPU? */
 bool driver_switch_has_ended(const struct driver *d);
+/* Does the kernel module list more GPUs than that, of those that this process may open? */
+bool driver_has_more_gpus(const struct driver *d, size_t count);
 /* NVML's count and its handle for an index. An ignored GPU keeps its index, but has no handle. */
 nvmlReturn_t driver_count_gpus(const struct driver *d, unsigned int *ret);
 nvmlReturn_t driver_gpu_at(const struct driver *d, unsigned int index, nvmlDevice_t *ret);

@@ -3,6 +3,7 @@
  *
  * A session keeps the profile that it first read for an instance ID, and the driver reuses IDs. So
  * whatever shows a change sets `outdated`, and the next snapshot or step begins a new session.
+ * A session also never finds a GPU that was lost or unbound when it began.
  */
 #include <ctype.h>
 #include <dirent.h>
@@ -12,8 +13,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "host/driver/internal.h"
+
+#define MISSING_GPU_RETRY_US (10 * CLOCK_SECOND)
 
 struct held_nodes {
     int *fds;
@@ -61,8 +65,29 @@ static int reopen(struct driver *d, struct err *e)
     return driver_ensure_open(d, e);
 }
 
+void driver_note_reached(struct driver *d, const struct snapshot *s)
+{
+    size_t reached = 0;
+    for (size_t i = 0; i < s->gpu_count; i++)
+        reached += s->gpus[i].health != GPU_LOST && s->gpus[i].health != GPU_HIDDEN;
+    if (reached > d->reached)
+        d->reached = reached;
+}
+
+/* Only a new session shows whether such a GPU is back. */
+static bool should_look_for_gpus(struct driver *d)
+{
+    int64_t now_us = clock_now().boot_us;
+    if (!d->lib.so || now_us - d->counted_boot_us < MISSING_GPU_RETRY_US)
+        return false;
+    d->counted_boot_us = now_us;
+    return driver_has_more_gpus(d, d->reached);
+}
+
 int driver_ensure_current(struct driver *d, struct err *e)
 {
+    if (should_look_for_gpus(d))
+        d->outdated = true;
     if (!d->outdated || d->unloaded)
         return driver_ensure_open(d, e);
     bool covered = d->cover && d->events && !d->events_none;

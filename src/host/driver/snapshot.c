@@ -423,6 +423,7 @@ static int take_snapshot(struct driver *d, const struct driver_skip *skip, size_
     for (size_t i = 0; i < d->switches.count; i++)
         if (!pci_address_in(d->ignored, d->switches.list[i].bus_id))
             add_switching_gpu(d, &d->switches.list[i], &s);
+    driver_note_reached(d, &s);
     driver_add_peers(d, &s);
     driver_report_progress(d, NULL);
     snapshot_assign_ordinals(&s);
