@@ -17,9 +17,8 @@ import re
 DIRECTORY = os.environ.get("DIVVY_TEST_REAL_NVML")
 VERSION = pathlib.Path(DIRECTORY, "version").read_text().strip() if DIRECTORY else None
 TESTS = pathlib.Path(__file__).resolve().parent
-SIMULATOR_COMMANDS = {"answer": "it scripts the library's answers", "install": "it installs another driver"}
-# The stand-in has no request behind these faults of `divvy-sim fault`.
-SIMULATOR_FAULTS = ("hot", "power-brake")
+# Options of `divvy-sim up` and faults of `divvy-sim fault` that the stand-in does not translate.
+NOT_TRANSLATED = {"--vgpu", "wsl2", "hot", "power-brake", "fabric", "nvlink", "stale-mig"}
 
 
 def skip(why):
@@ -33,11 +32,12 @@ def sim_arguments(words):
     if not DIRECTORY:
         return words
     command, *arguments = map(str, words)
-    if command in SIMULATOR_COMMANDS:
-        skip(SIMULATOR_COMMANDS[command])
-    if command == "fault":
-        for fault in {word.partition(":")[0] for word in arguments} & set(SIMULATOR_FAULTS):
-            skip(f"the stand-in lacks the fault {fault}")
+    if command == "install":
+        skip("it installs another driver")
+    if command == "answer" and any(word.startswith("nvml") for word in arguments):
+        skip("it scripts the library's answers")
+    for lacking in {word.partition(":")[0] for word in arguments} & NOT_TRANSLATED:
+        skip(f"the stand-in lacks {lacking}")
     if command != "up":
         return words
     if "--driver" not in arguments:

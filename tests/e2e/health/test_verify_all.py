@@ -11,6 +11,7 @@ import pytest
 
 import bare_python
 import harness
+import real_nvml
 import odd_nvml
 from host import has, require
 
@@ -71,7 +72,8 @@ def test_a_new_host_is_tested_restored_and_recorded(box):
         assert [one["id"] for one in json.load(tar.extractfile("divvy-doctor/verify.json"))] == list(checks)
         assert socket.gethostname() not in tar.extractfile("divvy-doctor/verify.json").read().decode().split()
     assert b'"phase":"gpu0 create 4g.24gb"' in path.read_bytes()
-    assert box.machine.sim("conform", path).stdout.endswith(" 0 differences\n")
+    if not real_nvml.DIRECTORY:  # the stand-in has no temperature or clocks
+        assert box.machine.sim("conform", path).stdout.endswith(" 0 differences\n")
 
 
 @pytest.mark.slow

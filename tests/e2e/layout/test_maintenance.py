@@ -8,6 +8,7 @@ import pytest
 
 import harness
 import host
+import real_nvml
 from layouts import BUSY, PARTIAL, apply, end, opener, places, slices
 from short_jobs import blocker, let_go
 
@@ -23,7 +24,9 @@ def told(box):
                       f"echo $1 $2 >> {path}\n")
     script.chmod(0o755)
     box.machine.up("a100-80gb:2")
-    box.divvy.configure("mode_hold: 0s\nrestore_time: 2s\ncards:\n  default: {pool: queue, mode: auto}\n"
+    restore_s = 15 if real_nvml.DIRECTORY else 2  # NVIDIA's library needs longer for each step
+    box.divvy.configure(f"mode_hold: 0s\nrestore_time: {restore_s}s\n"
+                        "cards:\n  default: {pool: queue, mode: auto}\n"
                         f"maintenance: {{services: [dcgm, persist], command: {script}}}\n")
     box.divvy.start()
     return path
