@@ -1,4 +1,5 @@
-# The quick linters, the README's scripts, its installation with pip, and the package of the installation guide.
+# The quick linters, the README's scripts, its installation with pip, the package of the installation guide,
+# and slices on NVIDIA's own NVML.
 name: check
 
 on:
@@ -67,6 +68,21 @@ jobs:
           eval "$(divvy-sim env)"
           divvy start
           divvy run --gpus 1 -- divvy-probe
+
+  # The library comes from Debian, and needs mounts and cgroups. A failed download fails the job.
+  nvidia:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - run: apt-get update && apt-get install -y ca-certificates git xz-utils
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: chown -R root . && scripts/prepare check && scripts/test-build quick
+      - run: tests/long/nvidia tests 550 -- -m 'not slow'
 
   # On a machine of its own, so that the tests' packages cannot hide a missing build dependency.
   package:
