@@ -19,6 +19,8 @@ KNOWN = """GetName GetUUID GetIndex GetMinorNumber GetPciInfo_v3 GetBrand GetArc
 # there is no excluded card 0, and without GPM there is no sample to hand in
 NOTHING_TO_ASK_FOR = {"nvmlGetExcludedDeviceInfoByIndex", "nvmlGpmSampleGet",
                       "nvmlGpmMigSampleGet", "nvmlGpmMetricsGet"}
+ONLY_FOR_MIG_DEVICES = {"nvmlDeviceGetGpuInstanceId", "nvmlDeviceGetComputeInstanceId",
+                        "nvmlDeviceGetDeviceHandleFromMigDeviceHandle"}
 
 
 def python(env, script, **more):
@@ -44,8 +46,9 @@ def test_every_function_answers(sliced, nvidia_ml_py):
     odd = sorted(f"{symbol} on {kind}: {a['value']}" for (symbol, kind), a in answers.items()
                  if a["code"] in (UNINITIALIZED, UNKNOWN))
     assert not odd
-    refused = {symbol for (symbol, _), a in answers.items() if a["code"] == INVALID_ARGUMENT}
-    assert refused <= NOTHING_TO_ASK_FOR
+    # As in NVIDIA's library, a MIG device and a GPU refuse each other's queries in this way.
+    refused = {symbol for (symbol, kind), a in answers.items() if a["code"] == INVALID_ARGUMENT and kind != "mig"}
+    assert refused <= NOTHING_TO_ASK_FOR | ONLY_FOR_MIG_DEVICES
     lacking = [name for name in KNOWN if answers[f"nvmlDevice{name}", "whole"]["code"] != 0]
     assert not lacking, "a whole card must know these"
 
@@ -92,6 +95,7 @@ def test_a_slice_is_cut_where_it_was_asked(sliced, nvidia_ml_py):
         n.nvmlComputeInstanceDestroy(ci)
         n.nvmlGpuInstanceDestroy(gi)
         again = n.nvmlDeviceCreateGpuInstanceWithPlacement(card, two.id, ctypes.byref(where))
+        n.nvmlGpuInstanceGetComputeInstanceProfileInfo(again, n.NVML_COMPUTE_INSTANCE_PROFILE_2_SLICE, 0)
         n.nvmlGpuInstanceCreateComputeInstance(again, one.id)
         mig = n.nvmlDeviceGetMigDeviceHandleByIndex(card, 0)
         assert n.nvmlDeviceGetUUID(mig) == uuid, "the same place has the same UUID"

@@ -270,7 +270,7 @@ def test_one_mig_device_is_all_before_driver_570(cut):
     assert uuids(cut, f"{two},{three}") == [two]
     assert uuids(cut, f"{gpu[1]},{two}") == [two]
     assert uuids(cut, gpu[1]) == [gpu[1]]
-    assert uuids(cut, "0") == [first]
+    assert [uuids(cut, "0"), uuids(cut, "1")] == [[gpu[1]], [first]]  # GPUs with slices come last
     gi = next(g["id"] for g in cards(cut)[0]["gpu_instances"] if g["profile"] == "2g.20gb")
     assert uuids(cut, f"MIG-{gpu[0]}/{gi}/0") == [two]
     assert uuids(cut, f"MIG-{gpu[0]}/{gi}/1") == []
@@ -283,14 +283,14 @@ def test_several_mig_devices_from_driver_570_on(box):
         nvml(machine, "create", 0, 14, start, 0)
     gpu = [card["uuid"] for card in cards(machine)]
     both = slices(machine)
-    assert uuids(machine) == [*both, gpu[1]]
+    assert uuids(machine) == [gpu[1], *both]
     assert uuids(machine, f"{gpu[1]},{both[1]}") == [gpu[1], both[1]]
 
 
 def test_a_card_in_mig_mode_without_slices_is_no_device(machine):
     nvml(machine, "mode", 0, 1)
-    assert uuids(machine, "0") == []
-    assert uuids(machine) == [cards(machine)[1]["uuid"]]
+    assert uuids(machine, cards(machine)[0]["uuid"]) == uuids(machine, "1") == []
+    assert uuids(machine) == uuids(machine, "0") == [cards(machine)[1]["uuid"]]
 
 
 def test_a_closed_node_hides_what_is_behind_it(cut):
