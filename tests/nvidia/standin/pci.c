@@ -87,8 +87,8 @@ static int unbind_gpu(uint32_t gpu)
             return -ENODEV;
         sleep_without_mutex(UNBIND_POLL_MS);
     }
+    pci_set_drained(gpu, false); /* first: an unbound GPU is never drained, even after a kill */
     int rc = set_driver(gpu, SIM_PCI_NONE);
-    pci_set_drained(gpu, false);
     usage_release(exclusion);
     return rc;
 }
