@@ -10,13 +10,12 @@ tests/nvidia/standin/trace.h describes the files behind Trace, delay_requests an
 
 import collections
 import contextlib
-import os
 import pathlib
 
+import real_nvml
 from harness import run
 
-VARIABLE = "DIVVY_TEST_REAL_NVML"
-DIRECTORY = pathlib.Path(os.environ[VARIABLE]) if os.environ.get(VARIABLE) else None
+DIRECTORY = pathlib.Path(real_nvml.DIRECTORY) if real_nvml.DIRECTORY else None
 REQUESTS = ("alloc", "free", "control", "ioctl")
 
 Line = collections.namedtuple("Line", "pid kind name gpu status")
@@ -24,7 +23,7 @@ Line = collections.namedtuple("Line", "pid kind name gpu status")
 
 def version():
     assert DIRECTORY, "this test needs NVIDIA's libraries; run it with `tests/nvidia/host 550`"
-    return (DIRECTORY / "version").read_text().strip()
+    return real_nvml.VERSION
 
 
 def branch():
@@ -32,11 +31,8 @@ def branch():
 
 
 def up(machine, *arguments):
-    """Starts the machine with the libraries' version, and points its clients at NVIDIA's NVML."""
-    machine.up(*arguments, "--driver", version())
-    machine.env["DIVVY_NVML"] = f"{DIRECTORY}/lib/libnvidia-ml.so.1"
-    machine.env["LD_LIBRARY_PATH"] = f"{DIRECTORY}/lib:{machine.env['LD_LIBRARY_PATH']}"
-    return machine
+    """machine.up for a caller that must not fall back to the simulated NVML."""
+    return machine.up(*arguments, "--driver", version())
 
 
 def smi(machine, *arguments, **more):
