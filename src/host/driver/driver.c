@@ -103,7 +103,7 @@ static int start_library(struct driver *d, struct err *e)
 int driver_ensure_open(struct driver *d, struct err *e)
 {
     char version[sizeof d->version] = "";
-    if (d->unloaded || driver_switch_has_ended(d)) {
+    if (d->unloaded) {
         driver_release(d);
         forget_gpu_models(d); /* the GPUs may have changed */
     }

@@ -76,7 +76,7 @@ static int unlock_clocks(const struct library *lib, nvmlDevice_t dev, struct err
 
 static int get_handle(struct driver *d, const char *uuid, nvmlDevice_t *ret, struct err *e)
 {
-    int code = driver_ensure_open(d, e);
+    int code = driver_ensure_current(d, e);
     if (code < 0)
         return code;
     driver_report_progress(d, uuid);

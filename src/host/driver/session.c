@@ -86,7 +86,7 @@ static bool should_look_for_gpus(struct driver *d)
 
 int driver_ensure_current(struct driver *d, struct err *e)
 {
-    if (should_look_for_gpus(d))
+    if (should_look_for_gpus(d) || driver_switch_has_ended(d))
         d->outdated = true;
     if (!d->outdated || d->unloaded)
         return driver_ensure_open(d, e);

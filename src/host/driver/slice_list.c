@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 #include "host/driver/infer_mig.h"
 #include "host/driver/internal.h"
@@ -129,7 +130,9 @@ static void read_ci(const struct library *lib, nvmlGpuInstance_t gi, const struc
     const struct ci_profile *cp = p ? profile_ci_by_id(p, info.profileId) : NULL;
     s->ci_profile_id = info.profileId;
     s->ci_start = info.placement.start;
-    s->ci_slices = cp ? cp->slices : info.placement.size;
+    /* A placement counts slots, of which Hopper gives eight to seven slices, and four to three. */
+    uint32_t at_most = p ? MIN_OF(info.placement.size, p->slices) : info.placement.size;
+    s->ci_slices = cp ? cp->slices : at_most;
 }
 
 /* The cheap answers about a GPU's instances. It has no padding, so that memcmp compares it. */
