@@ -96,12 +96,6 @@ int driver_open(const struct driver_options *options, struct driver **ret, struc
  */
 void driver_release(struct driver *d);
 
-/*
- * The sorted PCI addresses of the GPUs that are bound to the kernel module, or NULL. It makes no
- * driver call and does not block. Free the result with strv_free.
- */
-char **driver_list_addresses(const char *driver_root);
-
 /* Like driver_release, and frees `d`, which may be NULL. */
 void driver_close(struct driver *d);
 DEFINE_AUTO_PTR(struct driver, driver_close);

@@ -16,7 +16,8 @@
 #define GPUS "/proc/driver/nvidia/gpus"
 #define MINOR_KEY "Device Minor:"
 
-char **driver_list_addresses(const char *driver_root)
+/* The sorted PCI addresses of the GPUs that are bound to the kernel module, or NULL. */
+static char **list_addresses(const char *driver_root)
 {
     auto_free char *path = file_under(driver_root, GPUS);
     auto_dir DIR *dir = opendir(path);
@@ -50,7 +51,7 @@ bool driver_switch_has_ended(const struct driver *d)
 static void update_addresses(struct driver *d)
 {
     strv_free(d->addresses);
-    d->addresses = leaves_any_closed(d) ? driver_list_addresses(d->driver_root) : NULL;
+    d->addresses = leaves_any_closed(d) ? list_addresses(d->driver_root) : NULL;
 }
 
 /* Such as "nvidia3", or NULL if the kernel module does not say. */
@@ -75,7 +76,7 @@ static bool may_open(const struct driver *d, const char *address)
 
 bool driver_has_more_gpus(const struct driver *d, size_t count)
 {
-    char **addresses = driver_list_addresses(d->driver_root);
+    char **addresses = list_addresses(d->driver_root);
     size_t usable = 0;
     if (strv_count(addresses) > count)
         for (char **address = addresses; *address; address++)
