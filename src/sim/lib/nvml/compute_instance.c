@@ -72,20 +72,34 @@ NVML(nvmlGpuInstanceGetComputeInstanceProfileInfo, nvmlGpuInstance_t instance, u
 }
 
 /* Version 3 only adds capabilities at the end. */
+static bool has_version_3(const nvmlComputeInstanceProfileInfo_v2_t *info)
+{
+    return info->version == NVML_TAG(nvmlComputeInstanceProfileInfo_v3_t, 3) &&
+           core_branch() >= 550;
+}
+
+static bool has_valid_version(const nvmlComputeInstanceProfileInfo_v2_t *info)
+{
+    return info->version == NVML_TAG(nvmlComputeInstanceProfileInfo_v2_t, 2) || has_version_3(info);
+}
+
 NVML(nvmlGpuInstanceGetComputeInstanceProfileInfoV, nvmlGpuInstance_t instance, unsigned int index,
      unsigned int engines, nvmlComputeInstanceProfileInfo_v2_t *info)
 {
     struct view v;
     const struct sim_ci_profile *c;
+    const struct machine *m = core_machine();
+    if (m && machine_is_faithful(m) && info && !has_valid_version(info))
+        return NVML_ERROR_INVALID_ARGUMENT; /* before any other error */
     nvmlReturn_t rc = find_by_index(instance, index, engines, info, &v, &c);
     if (rc != NVML_SUCCESS)
         return rc;
-    bool v3 =
-        info->version == NVML_TAG(nvmlComputeInstanceProfileInfo_v3_t, 3) && core_branch() >= 550;
-    if (!v3 && info->version != NVML_TAG(nvmlComputeInstanceProfileInfo_v2_t, 2))
+    if (!has_valid_version(info))
         return NVML_ERROR_INVALID_ARGUMENT;
+    bool v3 = has_version_3(info);
+    bool clears_version = v.faithful && core_branch() >= 550;
     const struct sim_engines *e = &cache_gi_profile(&v)->engines;
-    *info = (nvmlComputeInstanceProfileInfo_v2_t){ .version = v.faithful ? 0 : info->version,
+    *info = (nvmlComputeInstanceProfileInfo_v2_t){ .version = clears_version ? 0 : info->version,
                                                    .id = c->id,
                                                    .sliceCount = c->slices,
                                                    .instanceCount = instance_count(&v, c),
@@ -335,12 +349,21 @@ NVML(nvmlGpuInstanceGetComputeInstances, nvmlGpuInstance_t instance, unsigned in
     return NVML_SUCCESS;
 }
 
-/* Does the compute instance exist, with a profile that the session has recorded? */
-static bool has_known_profile(const struct view *v, uint32_t ci)
+/* As for GPU instances, the real library records other compute instances on the way. */
+static bool search_instance(const struct view *v, uint32_t id)
 {
-    const struct sim_gi *g = view_instance(v);
-    return ci < SIM_CI_MAX && g->ci[ci].used &&
-           cache_has_ci_profile(v, view_profile(v)->ci[g->ci[ci].profile].id);
+    cache_add_ci_profiles(v);
+    for (uint32_t index = 0; index < NVML_COMPUTE_INSTANCE_PROFILE_COUNT; index++) {
+        for (uint32_t ci = 0; ci < SIM_CI_MAX; ci++) {
+            const struct sim_ci *one = &view_instance(v)->ci[ci];
+            const struct sim_ci_profile *c = &view_profile(v)->ci[one->profile];
+            if (one->used && c->index == index && cache_has_ci_profile(v, c->id))
+                cache_add_ci(v, ci);
+        }
+        if (cache_has_ci(v, id))
+            return true;
+    }
+    return false;
 }
 
 NVML(nvmlGpuInstanceGetComputeInstanceById, nvmlGpuInstance_t instance, unsigned int id,
@@ -352,8 +375,7 @@ NVML(nvmlGpuInstanceGetComputeInstanceById, nvmlGpuInstance_t instance, unsigned
         return rc;
     if (!ret)
         return NVML_ERROR_INVALID_ARGUMENT;
-    cache_add_ci_profiles(&v);
-    if (!cache_has_ci(&v, id) && !has_known_profile(&v, id))
+    if (!search_instance(&v, id))
         return NVML_ERROR_NOT_FOUND;
     *ret = handle_ci(&v, v.gi, id);
     return NVML_SUCCESS;

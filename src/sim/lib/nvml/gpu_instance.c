@@ -73,6 +73,8 @@ static nvmlReturn_t find_by_index(nvmlDevice_t device, unsigned int index, const
                                   struct view *v, const struct sim_profile **ret)
 {
     nvmlReturn_t rc = view_plannable(device, v);
+    if (rc == NVML_ERROR_NOT_SUPPORTED && v->faithful && index >= known_indexes(core_branch()))
+        return NVML_ERROR_INVALID_ARGUMENT;
     if (rc != NVML_SUCCESS)
         return rc;
     if (!info || index >= known_indexes(core_branch()))
@@ -216,6 +218,8 @@ static nvmlReturn_t find_for_plan(nvmlDevice_t device, unsigned int id, const vo
 {
     struct view v;
     nvmlReturn_t rc = view_plannable(device, &v);
+    if (rc == NVML_ERROR_NOT_SUPPORTED && v.faithful)
+        rc = view_listable(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
     if (!ret_count)
@@ -266,9 +270,7 @@ NVML(nvmlDeviceGetGpuInstanceRemainingCapacity, nvmlDevice_t device, unsigned in
 {
     struct view v;
     const struct sim_profile *p;
-    nvmlReturn_t rc = view_plannable(device, &v);
-    if (rc == NVML_SUCCESS && !v.faithful && !v.gpu.mig_current)
-        rc = NVML_ERROR_NOT_SUPPORTED;
+    nvmlReturn_t rc = view_listable(device, &v);
     if (rc == NVML_SUCCESS)
         rc = count ? find_by_id(&v, id, &p) : NVML_ERROR_INVALID_ARGUMENT;
     if (rc == NVML_SUCCESS)
@@ -374,6 +376,19 @@ NVML(nvmlDeviceGetGpuInstances, nvmlDevice_t device, unsigned int id, nvmlGpuIns
     return NVML_SUCCESS;
 }
 
+/* The real library lists one profile after another, and so records other instances on the way. */
+static bool search_instance(const struct view *v, uint32_t id)
+{
+    for (uint32_t index = 0; index < NVML_GPU_INSTANCE_PROFILE_COUNT; index++) {
+        for (uint32_t gi = 0; gi < SIM_GI_MAX; gi++)
+            if (v->gpu.gi[gi].used && v->gpu_model->profiles[v->gpu.gi[gi].profile].index == index)
+                cache_add_gi(v, gi);
+        if (cache_has_gi(v, id))
+            return true;
+    }
+    return false;
+}
+
 NVML(nvmlDeviceGetGpuInstanceById, nvmlDevice_t device, unsigned int id, nvmlGpuInstance_t *ret)
 {
     struct view v;
@@ -382,7 +397,7 @@ NVML(nvmlDeviceGetGpuInstanceById, nvmlDevice_t device, unsigned int id, nvmlGpu
         return rc;
     if (!ret)
         return NVML_ERROR_INVALID_ARGUMENT;
-    if (id >= SIM_GI_MAX || (!v.gpu.gi[id].used && !cache_has_gi(&v, id)))
+    if (!search_instance(&v, id))
         return NVML_ERROR_NOT_FOUND;
     *ret = handle_gi(&v, id);
     return NVML_SUCCESS;
