@@ -194,8 +194,22 @@ void config_lint_open_accounts(const struct divvyd_config *c, struct config_warn
             warn_open_account(c, &c->accounts[i], ret);
 }
 
+/* `normal` needs no definition, so its absence from the file does not close it. */
+static void warn_open_normal_qos(const struct divvyd_config *c, struct config_warnings *ret)
+{
+    const struct qos *usual = divvyd_config_qos(c, c->default_qos);
+    if (!usual || divvyd_config_qos(c, QOS_DEFAULT))
+        return;
+    if (limits_any(&usual->limits) || limits_any(&usual->user_limits))
+        config_warnings_add(ret, "open_qos",
+                            "everybody can pass the limits of the QOS %s with --qos " QOS_DEFAULT
+                            "; define " QOS_DEFAULT " under qos, with limits or users",
+                            usual->name);
+}
+
 void config_lint_quotas(const struct divvyd_config *c, struct config_warnings *ret)
 {
+    warn_open_normal_qos(c, ret);
     warn_whole_gpus_only("limits", "", &c->limits, ret);
     warn_whole_gpus_only("user_limits", "", &c->user_limits, ret);
     for (size_t i = 0; i < c->account_count; i++) {

@@ -23,7 +23,8 @@ void config_lint(const struct divvyd_config *c, uint64_t gpus, struct config_war
 
 /*
  * Adds the warning whole_gpus_only if a limit has `gpus` but nothing that counts parts of GPUs.
- * Such a limit can be intended, so only `divvyd --check` reports it.
+ * Adds open_qos if the default QOS has limits, and `normal` is not defined.
+ * Both can be intended, so only `divvyd --check` reports them.
  */
 void config_lint_quotas(const struct divvyd_config *c, struct config_warnings *ret);
 

@@ -101,6 +101,13 @@ def test_a_guests_weekly_booking_stays_in_force(box):
     assert not divvy.ask("GET", "/v1/bookings")[1]["bookings"][0]["suspended"]
 
 
+@pytest.mark.parametrize("normal, named", [("", True), (", normal: {users: [root]}", False)], ids=["open", "closed"])
+def test_check_names_the_qos_normal_if_it_passes_the_default_qos(box, normal, named):
+    box.divvy.configure(f"qos: {{small: {{user_limits: {{compute: 1}}}}{normal}}}\ndefault_qos: small\n")
+    checked = harness.run(harness.PROGRAMS / "divvyd", "--check", env=box.divvy.env).stdout
+    assert ("limits of the QOS small with --qos normal" in checked) == named
+
+
 @pytest.mark.parametrize("text, named", [(OPEN, True), (CLOSED, False)], ids=["open", "closed"])
 def test_check_and_doctor_name_an_open_account(box, text, named):
     box.machine.up("rtx4090:2")
