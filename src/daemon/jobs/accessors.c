@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "daemon/jobs/internal.h"
+#include "daemon/jobs/readmission.h"
 
 #include "daemon/jobs/auto_sizing.h"
 
@@ -125,4 +126,15 @@ int64_t eligibility_next_us(const struct daemon *d)
 const struct eligibility *eligibility_of(const struct daemon *d, uint64_t id)
 {
     return map_get(&d->jobs->waits, id);
+}
+
+void readmission_request(struct job *j)
+{
+    j->needs_readmission = true;
+    j->daemon->jobs->readmission.some_due = true;
+}
+
+void readmission_request_all(struct daemon *d)
+{
+    d->jobs->readmission.all_due = true;
 }

@@ -351,17 +351,6 @@ static void check_jobs(struct daemon *d, bool all)
 
 /* ---- when jobs are checked ---- */
 
-void readmission_request(struct job *j)
-{
-    j->needs_readmission = true;
-    j->daemon->jobs->readmission.some_due = true;
-}
-
-void readmission_request_all(struct daemon *d)
-{
-    d->jobs->readmission.all_due = true;
-}
-
 /* Also asks for the owners of running jobs, so that the answer is there for a requeue. */
 static bool awaits_first_lookups(struct daemon *d)
 {
