@@ -12,6 +12,7 @@ import pytest
 
 import harness
 import odd_nvml
+from held_switch import HeldSwitch
 from host import require
 from sim_client import nvml
 
@@ -52,6 +53,12 @@ def watch_child(divvy):
             if name.endswith("(divvyd-watch") and int(rest.split()[1]) == divvy.daemon.pid:
                 return pid
     return None
+
+
+def open_gpus(divvy):
+    descriptors = pathlib.Path(f"/proc/{watch_child(divvy)}/fd").iterdir()
+    names = {os.path.basename(os.path.realpath(path)) for path in descriptors}
+    return {name for name in names if re.fullmatch(r"nvidia\d+", name)}
 
 
 @contextlib.contextmanager
@@ -155,9 +162,7 @@ def test_an_xid_is_reported_once_if_it_comes_while_nvml_is_closed(box):
     odd_nvml.switch(box, "gap").touch()
     nvml(box, "create", 0, 14, 4, 1)
     harness.until(odd_nvml.switch(box, "closed").exists, "the session has ended")
-    descriptors = pathlib.Path(f"/proc/{watch_child(divvy)}/fd").iterdir()
-    held = {os.path.basename(os.readlink(path)) for path in descriptors}
-    assert held >= {"nvidia0", "nvidia1"}, "without persistence mode, the GPUs would shut down"
+    assert open_gpus(divvy) == {"nvidia0", "nvidia1"}, "without persistence mode, the GPUs would shut down"
     box.machine.sim("fault", "gpu1", "xid:31")
     odd_nvml.switch(box, "gap").unlink()
     harness.until(lambda: profile_ids(divvy) == [9, 14], "both slices are listed")
@@ -177,6 +182,25 @@ def test_a_new_session_does_not_open_an_ignored_gpu(box):
         assert f"MIG {profile}" in device_of_a_job(divvy, "--slice", profile)
     box.machine.sim("fault", "gpu0", "driver:vfio-pci")  # refused if a process has it open
     assert "timed out" not in divvy.said()
+
+
+@pytest.mark.slow
+@pytest.mark.unsanitized
+def test_a_new_session_does_not_open_a_gpu_that_another_process_is_switching(box):
+    require("Landlock")
+    box.machine.up("a100-80gb", "h100-80gb-sxm", "--with", "faithful")
+    nvml(box, "mode", 1, 1)
+    switch = HeldSwitch(box)
+    box.divvy.configure(AUTO)
+    job = box.divvy.start().submit("--slice", "1g.10gb", "--card", "gpu0", "--", "true")
+    switch.wait_until_begun()
+    box.divvy.kill()
+    divvy = box.divvy.start()
+    nvml(box, "create", 1, *THREE_G)
+    harness.until(lambda: slices(divvy, 1), "the slice of the other GPU is listed")
+    assert "nvidia0" not in open_gpus(divvy)
+    switch.finish()
+    divvy.wait_state(job, "completed")
 
 
 def test_a_removal_that_is_refused_for_a_moment_succeeds(box):
@@ -209,6 +233,7 @@ def test_the_slices_of_an_unknown_model_are_used_without_privileges(box):
     box.machine.env["DIVVY_BOARDS"] = str(box.folder / "boards")
     box.machine.up("next", "--with", "faithful")
     del box.machine.env["DIVVY_BOARDS"]
+    nvml(box, "mode", 0, 1)  # older drivers list no profiles before
     path = layout(box, "3g.40gb: 1, 2g.20gb: 1, 1g.10gb+me: 1")
     box.divvy.run("mig-parted", "apply", "-f", path, "-c", "a")
     box.machine.sim("fault", "gpu0", "no-admin")
