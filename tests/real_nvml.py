@@ -18,7 +18,7 @@ DIRECTORY = os.environ.get("DIVVY_TEST_REAL_NVML")
 VERSION = pathlib.Path(DIRECTORY, "version").read_text().strip() if DIRECTORY else None
 TESTS = pathlib.Path(__file__).resolve().parent
 # Options of `divvy-sim up` and faults of `divvy-sim fault` that the stand-in does not translate.
-NOT_TRANSLATED = {"--vgpu", "wsl2", "hot", "power-brake", "fabric", "nvlink", "stale-mig"}
+NOT_TRANSLATED = {"--vgpu", "wsl2", "hot", "power-brake", "fabric", "nvlink", "stale-mig", "no-process-memory"}
 
 
 def skip(why):
@@ -34,7 +34,7 @@ def sim_arguments(words):
     command, *arguments = map(str, words)
     if command == "install":
         skip("it installs another driver")
-    if command == "answer" and any(word.startswith("nvml") for word in arguments):
+    if command == "answer":  # also for libcuda, which NVIDIA's NVML calls
         skip("it scripts the library's answers")
     for lacking in {word.partition(":")[0] for word in arguments} & NOT_TRANSLATED:
         skip(f"the stand-in lacks {lacking}")

@@ -31,6 +31,14 @@ def blocks(number):
     return re.findall(r"^```(\w+)\n(.*?)^```$", section(number), re.MULTILINE | re.DOTALL)
 
 
+def assert_lists_profiles(shown, printed):
+    """535 lists none while MIG is off. Divvy then marks those of its model file with *, in another order."""
+    printed = printed.replace("*", "")
+    assert set(re.findall(r"\dg\.\d+gb\S*", printed)) == PROFILES, printed
+    if printed.startswith("A100"):  # the page's GPU
+        assert [row for row in shown.splitlines() if not matches(f"…\n{row}\n…", printed)] == [], printed
+
+
 class Reader:
     def __init__(self, server):
         self.server = server
@@ -64,9 +72,8 @@ class Reader:
         harness.until(self.is_settled, "the submitted jobs have started", every=0.2)
         printed = self.type(command, user)
         if command.startswith("divvy profiles"):
-            assert set(re.findall(r"\dg\.\d+gb\S*", printed)) == PROFILES, printed
-            if not printed.startswith("A100"):  # the page's figures are those of an A100
-                return
+            assert_lists_profiles(shown, printed)
+            return
         assert matches(shown, printed), f"$ {command}\n{printed}\nThe page has:\n{shown}"
 
     def is_settled(self):
