@@ -121,12 +121,12 @@ class Server:
         (self.folder / "bin" / program).write_text(f"#!/bin/sh\n{script}\n")
         (self.folder / "bin" / program).chmod(0o755)
 
-    def shell(self, command: str, user: str = "", check: bool = True) -> "subprocess.CompletedProcess[str]":
+    def shell(self, command: str, user: str = "", check: bool = True, **more) -> "subprocess.CompletedProcess[str]":
         """Runs a command line as root, or as a user who has just logged in."""
         login = ["setpriv", f"--reuid={user}", "--regid=users", "--init-groups"] if user else []
         home = self.folder / "home" / user
         return run(*self.enter, *login, "sh", "-c", f"cd || exit\n{command}", env={**self.env, "HOME": str(home)},
-                   check=check)
+                   check=check, **more)
 
     def divvy(self, verb: str, *words: object, user: str = "") -> dict:
         return json.loads(self.shell(shlex.join(["divvy", verb, "--json", *map(str, words)]), user).stdout)

@@ -47,7 +47,7 @@ class Reader:
     def follow(self, number, user="", earlier_jobs=0):
         for language, text in blocks(number):
             if language == "sh":
-                self.server.shell(f"set -e\n{text}", user)
+                self.server.shell(f"set -e\n{text}", user, timeout=10 * harness.PATIENCE)  # verify --all
             elif language == "yaml":
                 key = text.partition(":")[0]
                 self.config.write_text(re.sub(rf"(?m)^{key}:.*\n", "", self.config.read_text()) + text + RESOURCES)
