@@ -4,7 +4,7 @@
  * 1. No job starts beyond the limits in force.
  * 2. The first job in line starts once the jobs that ran when it became first have reached their
  *    time limits. Where GPUs are scarce, it also waits for the jobs that had a reservation then, and
- *    for those that got GPUs while only a limit that does not count them kept it waiting.
+ *    for those that got GPUs while a limit kept it from reserving any.
  * 3. Its limits have room by the time that it is told.
  * 4. In the end, only jobs that are larger than a limit still wait.
  *
@@ -118,14 +118,6 @@ static bool is_blocked(const struct job *j, bool alone)
     return false;
 }
 
-static bool is_blocked_apart_from(const struct job *j, const struct job *other)
-{
-    for (size_t i = 0; i < rule_count; i++)
-        if (blocks(&rules[i], j, false) && !counts(&rules[i], j, other))
-            return true;
-    return false;
-}
-
 static uint64_t first_in_line(void)
 {
     uint64_t ids[JOBS], best = 0;
@@ -197,7 +189,7 @@ static void check_start(uint64_t id)
     bool was_reserved = takes_excuse(j);
     if (was_reserved)
         first.told_us = INT64_MAX;
-    if (was_reserved || is_blocked_apart_from(&jobs[first.id], j))
+    if (was_reserved || is_blocked(&jobs[first.id], false))
         first.due_us = MAX_OF(first.due_us, now.boot_us + j->submitted.limit_us);
 }
 

@@ -26,8 +26,9 @@ def tasks(divvy, state):
 
 
 def sweep(divvy, *options, running):
-    words = ("--name", "sweep", "--array", "1-8", "--gpus", "1", *options, *ANYWHERE)
-    divvy.submit(*words, "--", "sleep", "600", user=HEAVY)
+    words = ("--name", "sweep", "--gpus", "1", *options, *ANYWHERE)
+    for _ in range(running + 2):
+        divvy.submit(*words, "--", "sleep", "600", user=HEAVY)
     harness.until(lambda: len(tasks(divvy, "running")) >= running, f"{running} tasks run")
     look(divvy)
     assert len(tasks(divvy, "running")) == running
@@ -50,8 +51,8 @@ def test_a_wide_job_keeps_its_place_under_a_group_quota(box):
     sweep(divvy, "--time", "12h", running=4)
     wide = colleague_submits(divvy, gpus=2)
     end_task(divvy)
-    assert len(tasks(divvy, "pending")) == 4
-    assert f"#{wide} goes" in " ".join(divvy.run("why", tasks(divvy, "pending")[0]).stdout.split())
+    assert len(tasks(divvy, "pending")) == 2
+    assert f"#{wide} goes first" in " ".join(divvy.run("why", tasks(divvy, "pending")[0]).stdout.split())
     end_task(divvy)
     assert divvy.wait(wide)["state"] == "completed"
 
