@@ -7,7 +7,6 @@
 #include "base/cleanup.h"
 #include "base/macros.h"
 #include "base/text.h"
-#include "core/plan/earliest_start.h"
 #include "core/sched/internal.h"
 
 /* By jobs of the default QOS: a QOS that only urgent jobs preempt still locks others out. */
@@ -68,7 +67,7 @@ bool long_jobs_counts(const struct sched *s, const struct limit_scope *f, const 
            !job_is_replica(&job->facts);
 }
 
-static uint64_t size_ppm(const struct fit_query *q)
+uint64_t long_jobs_size_ppm(const struct fit_query *q)
 {
     return MAX_OF(q->need.compute_ppm, q->need.mem_ppm);
 }
@@ -142,7 +141,7 @@ const enum gpu_restriction *long_jobs_bans(const struct sched *s, const struct i
 {
     const struct limit_counter *m = &s->all_long_jobs.counter;
     struct gpu_spread *g = m->spread;
-    bool yields = g->first_is_whole && size_ppm(q) < m->first_ppm;
+    bool yields = g->first_is_whole && long_jobs_size_ppm(q) < m->first_ppm;
     if (!m->spread_ppm ||
         m->spread_ppm + PPM + (yields ? m->first_ppm : 0) <= m->limits->compute_ppm)
         return others;
@@ -216,8 +215,7 @@ static size_t mark_reserved(const struct sched *s, struct gpu_spread *g)
     return count;
 }
 
-/* Returns true if a GPU stops draining. */
-static bool drain_for_first(const struct sched *s, const struct limit_counter *m)
+bool long_jobs_drain_for_first(const struct sched *s, const struct limit_counter *m)
 {
     struct gpu_spread *g = m->spread;
     size_t staying = mark_reserved(s, g);
@@ -233,7 +231,7 @@ static bool drain_for_first(const struct sched *s, const struct limit_counter *m
     return freed;
 }
 
-/* ---- the first pending job ---- */
+/* ---- the sizes of the limits ---- */
 
 static void update_all_users(struct sched *s, const struct inventory *inv)
 {
@@ -242,70 +240,6 @@ static void update_all_users(struct sched *s, const struct inventory *inv)
     uint64_t spare = (uint64_t)s->policy.long_jobs.spare_gpus * PPM;
     f->all.compute_ppm = f->all.mem_ppm =
         s->spare.state.rule > SPARE_WANTED ? UINT64_MAX : all - MIN_OF(spare, all / 2);
-}
-
-/* Nothing is kept for a job that another limit blocks, or whose start time cannot be known. */
-static bool may_be_first(struct sched *s, const struct inventory *inv, const struct entry *e,
-                         struct now now)
-{
-    const struct job_group *sh = e->group;
-    fit_query_refresh(s, inv, sh->query);
-    const struct limit_counter *full = limit_counters_check(sh).counter;
-    struct node_need least = node_need_min(s, sh->query);
-    if ((full && full != &s->all_long_jobs.counter) || node_exceeds_capacity(s, &least))
-        return false;
-    return first_job_is_spared(s, inv, e, now.boot_us) &&
-           (inv->counted_gpus || place_fits_at(inv, &sh->query->request, NULL, INT64_MAX - 1));
-}
-
-static struct entry *first_by_priority(struct sched *s, const struct inventory *inv, struct now now)
-{
-    struct entry *first = NULL;
-    for (struct fit_query *q = s->queries; q; q = q->next) {
-        struct job_group *sh;
-        for (size_t i = 0; q->long_job && (sh = heap_next_at_most(&q->waiting, INT64_MAX, &i));) {
-            priority_refresh(s, inv, now);
-            fit_query_refresh(s, inv, q);
-            if ((!first || priority_before(s, sh->first, first, now.boot_us)) &&
-                may_be_first(s, inv, sh->first, now))
-                first = sh->first;
-        }
-    }
-    return first;
-}
-
-/* As with a reservation, a job with several GPUs stays first when smaller ones gain priority. */
-static const struct entry *keep_larger_first(struct sched *s, const struct inventory *inv,
-                                             const struct entry *best, struct now now)
-{
-    const struct entry *old = entries_get(&s->entries, s->all_long_jobs.counter.first_job);
-    bool keeps = best && old && old->state == ENTRY_PENDING && old->group->query->long_job &&
-                 size_ppm(old->group->query) > MAX_OF(size_ppm(best->group->query), PPM) &&
-                 job_group_compare(best->group, old->group) >= 0 && may_be_first(s, inv, old, now);
-    return keeps ? old : best;
-}
-
-bool long_jobs_choose_first(struct sched *s, const struct inventory *inv, struct now now)
-{
-    struct limit_counter *m = &s->all_long_jobs.counter;
-    if (!s->policy.long_jobs.spare_gpus)
-        return false;
-    uint64_t before_ppm = m->first_ppm, before_max = m->limits->compute_ppm;
-    spare_demand_update(s, inv, limit_counters_gpu_total(inv, false), now);
-    update_all_users(s, inv);
-    const struct entry *first = first_by_priority(s, inv, now);
-    if (s->policy.long_jobs.spare_auto)
-        first = keep_larger_first(s, inv, first, now);
-    const struct fit_query *q = first ? first->group->query : NULL;
-    m->first_job = first ? first->id : 0;
-    on_first_jobs_outdated(s);
-    m->first_ppm = q ? size_ppm(q) : 0;
-    m->spread->first_is_whole = q && q->need.mem_ppm >= (uint64_t)q->request.count * PPM;
-    bool freed =
-        drain_for_first(s, m) || m->first_ppm < before_ppm || m->limits->compute_ppm != before_max;
-    if (freed)
-        reservation_note_freed(s, NULL, 0);
-    return freed;
 }
 
 static void set_user_limit(struct limit_scope *f, uint64_t max)

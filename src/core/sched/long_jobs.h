@@ -67,6 +67,10 @@ bool long_jobs_leaves_last_gpu(const struct sched *s, const struct sched_qos *qo
 void long_jobs_update(struct sched *s, const struct inventory *inv);
 /* Chooses the first job of all_long_jobs, after long_jobs_update. True if that frees GPUs. */
 bool long_jobs_choose_first(struct sched *s, const struct inventory *inv, struct now now);
+/* Returns the larger of the query's compute and GPU memory. */
+uint64_t long_jobs_size_ppm(const struct fit_query *q);
+/* Chooses the GPUs that drain for the first job of `m`. True if a GPU stops draining. */
+bool long_jobs_drain_for_first(const struct sched *s, const struct limit_counter *m);
 /* True if a job's compute or GPU memory would exceed the counter `m`. Then fills `ret`. */
 bool long_jobs_exceeded(const struct limit_counter *m, struct long_job_demand d,
                         struct limit_excess *ret);
