@@ -57,4 +57,29 @@ bool users_group_id(struct daemon *of, const char *group, gid_t *ret)
     return false;
 }
 
+int users_owner_identity(struct daemon *of, const struct api_caller *stored, struct api_caller *ret)
+{
+    (void)of;
+    *ret = (struct api_caller){ .uid = stored->uid, .gid = stored->gid };
+    return 0;
+}
+
+uint64_t users_version(const struct daemon *of)
+{
+    (void)of;
+    return 0;
+}
+
+bool users_owners_resolved(struct daemon *of)
+{
+    (void)of;
+    return true;
+}
+
+bool users_groups_resolved(struct daemon *of)
+{
+    (void)of;
+    return true;
+}
+
 #endif
