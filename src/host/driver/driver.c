@@ -121,7 +121,7 @@ int driver_ensure_open(struct driver *d, struct err *e)
 void driver_release(struct driver *d)
 {
     driver_unsubscribe(d);
-    driver_drop_activity(d);
+    driver_drop_activity_samples(d);
     driver_forget_instances(d);
     library_close(&d->lib);
     d->unloaded = d->outdated = false;
@@ -136,6 +136,7 @@ void driver_close(struct driver *d)
     free(d->known);
     free(d->paths);
     free(d->watched);
+    free(d->activities);
     free(d->nvml);
     free(d->driver_root);
     strv_free(d->reset_argv);

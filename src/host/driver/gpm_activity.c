@@ -7,6 +7,9 @@
  *
  * For one sample, NVML holds every instance of the GPU several times, with up to 700 requests. So
  * once the slices have their first values, each poll renews only the oldest of a GPU.
+ *
+ * Samples end with the session, which a change on any GPU replaces. The values are kept until the
+ * next session has its own, because a single unknown load restarts a job's idle timer.
  */
 #include <math.h>
 #include <stdlib.h>
@@ -18,16 +21,18 @@
 
 #define WINDOW_MIN_US CLOCK_SECOND /* nvml.h requires 100 ms; short windows are noisy */
 #define WINDOW_MAX_US (10 * CLOCK_MINUTE)
+#define KEPT_US (30 * CLOCK_SECOND) /* the greatest age of values that a new session takes over */
 
 struct activity {
     char gpu[GPU_UUID_SIZE], slice[GPU_UUID_SIZE]; /* slice is "" for a whole GPU */
     uint32_t gi;                                   /* NOT_AN_INSTANCE for a whole GPU */
-    nvmlGpmSample_t sample;                        /* owned; NULL: sampling failed */
+    nvmlGpmSample_t sample;                        /* owned; NULL: none in this session */
     int64_t taken_boot_us;
     bool known, seen;
-    bool settled;            /* it has had two samples */
+    bool settled;            /* it has had two samples in this session */
     struct telemetry meters; /* valid if `known`; has TELEMETRY_GRAPHICS_PPM */
     int64_t since_boot_us;   /* start of the window of `meters` */
+    int64_t until_boot_us;   /* its end */
 };
 
 static const struct {
@@ -80,13 +85,12 @@ static void drop_activity(struct driver *d, size_t i)
     d->activities[i] = d->activities[--d->activity_count];
 }
 
-void driver_drop_activity(struct driver *d)
+void driver_drop_activity_samples(struct driver *d)
 {
-    while (d->activity_count)
-        drop_activity(d, d->activity_count - 1);
-    free(d->activities);
-    d->activities = NULL;
-    d->activity_alloc = 0;
+    for (size_t i = 0; i < d->activity_count; i++) {
+        drop_sample(d, &d->activities[i].sample);
+        d->activities[i].settled = false;
+    }
     for (size_t i = 0; i < d->known_count; i++)
         d->known[i].gpm = GPM_NOT_ASKED; /* the next library may support it */
 }
@@ -155,10 +159,14 @@ static void update_activity(struct driver *d, nvmlDevice_t dev, struct cached_gp
     if (a->sample && window_us < WINDOW_MIN_US)
         return; /* keep the previous values */
     nvmlGpmSample_t s = take_sample(d, dev, a->gi, k);
-    a->known = s && a->sample && window_us <= WINDOW_MAX_US &&
-               compute_metrics(&d->lib, a->sample, s, &a->meters);
     a->settled = s && a->sample;
-    a->since_boot_us = a->taken_boot_us;
+    if (a->settled) {
+        a->known = window_us <= WINDOW_MAX_US && compute_metrics(&d->lib, a->sample, s, &a->meters);
+        a->since_boot_us = a->taken_boot_us;
+        a->until_boot_us = now_us;
+    } else {
+        a->known = a->known && s && now_us - a->until_boot_us <= KEPT_US;
+    }
     drop_sample(d, &a->sample);
     a->sample = s;
     a->taken_boot_us = now_us;

@@ -215,8 +215,8 @@ bool driver_mig_uuid(struct driver *d, nvmlDevice_t dev, uint32_t gi, uint32_t c
 /* gpm_activity.c: fills in the activity of each slice, or of the GPU if gpu_activity is set. */
 void driver_add_activity(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, struct gpu *c,
                          int64_t now_boot_us);
-/* Frees all GPM samples. Call it before closing the library. */
-void driver_drop_activity(struct driver *d);
+/* Frees all GPM samples, but keeps their results. Call it before closing the library. */
+void driver_drop_activity_samples(struct driver *d);
 
 /* vgpu/state.c: sets c->vgpu if the GPU is a vGPU host. */
 void driver_read_vgpus(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, struct gpu *c);

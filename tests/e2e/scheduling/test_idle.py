@@ -92,6 +92,19 @@ def test_a_slice_tells_itself_where_its_card_can(box):
 
 
 @pytest.mark.slow
+def test_a_new_slice_does_not_restart_the_idle_time_of_another(box):
+    box.machine.up("h100-80gb-sxm:1")
+    box.divvy.configure(f"{CONFIG}idle: {{after: 1s, cpu: 0}}\n")  # only a measured load is idle
+    divvy = box.divvy.start()
+    idle = submit(divvy, PROBE, "--seconds", "600")
+    warned(divvy, idle)
+    divvy.wait(submit(divvy, "true", ask=("--slice", "2g.20gb")))
+    harness.until(lambda: "idle for" in (divvy.show(idle)["reason"] or ""), "it is still idle")
+    assert len(re.findall(rf"job {idle} of \S+ is idle for", divvy.said())) == 1
+    divvy.run("cancel", idle)
+
+
+@pytest.mark.slow
 def test_a_slice_whose_processes_sleep_is_idle_by_their_cpu_time(start):
     divvy = start("after: 2s, grace: 1s, then: end, cpu: 5")
     job = submit(divvy, PROBE, "--seconds", "600")

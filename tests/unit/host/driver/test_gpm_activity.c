@@ -94,7 +94,8 @@ static int begin(void **state)
 static int end(void **state)
 {
     (void)state;
-    driver_drop_activity(&d);
+    driver_drop_activity_samples(&d);
+    free(d.activities);
     assert_int_equal(gpm.samples, 0); /* all were freed */
     return 0;
 }
@@ -118,6 +119,28 @@ static void the_second_poll_yields_activity(void **state)
     look_at(16);
     assert_int_equal(slice.load_percent, 7);
     assert_int_equal(slice.load_since_boot_us, 15 * CLOCK_SECOND);
+}
+
+static void a_new_session_keeps_recent_values_until_it_has_its_own(void **state)
+{
+    (void)state;
+    gpm.load = 42;
+    look_at(10);
+    look_at(15);
+    gpm.load = 7;
+    for (int seconds = 16; seconds < 19; seconds++) {
+        driver_drop_activity_samples(&d);
+        look_at(seconds);
+        assert_true(slice.load_known);
+        assert_int_equal(slice.load_percent, 42);
+        assert_int_equal(slice.load_since_boot_us, 10 * CLOCK_SECOND);
+    }
+    look_at(20);
+    assert_int_equal(slice.load_percent, 7);
+    assert_int_equal(slice.load_since_boot_us, 18 * CLOCK_SECOND);
+    driver_drop_activity_samples(&d);
+    look_at(80);
+    assert_false(slice.load_known);
 }
 
 static void nothing_is_sampled_when_disabled(void **state)
@@ -275,6 +298,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_LIBRARY(the_second_poll_yields_activity),
+        WITH_LIBRARY(a_new_session_keeps_recent_values_until_it_has_its_own),
         WITH_LIBRARY(nothing_is_sampled_when_disabled),
         WITH_LIBRARY(close_polls_keep_the_previous_values),
         WITH_LIBRARY(after_a_long_gap_nothing_is_known),
