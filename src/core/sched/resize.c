@@ -166,6 +166,11 @@ struct sched_resize_check sched_resize_check(struct sched *s, const struct inven
         x.limit = limit_excess_clause(&excess, REASON_LIMIT);
     } else if (!node_has_room(s, e, place, now)) {
         x.verdict = RESIZE_NODE;
+    } else {
+        struct job_group grown = *e->group;
+        grown.node = e->run->counted;
+        x.reserved_for = first_job_delayed_by_growth(s, inv, e, &grown, place, now.boot_us);
+        x.verdict = x.reserved_for ? RESIZE_LIMIT : RESIZE_FITS;
     }
     return x;
 }

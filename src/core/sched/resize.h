@@ -2,8 +2,8 @@
  * resize.h - changes to the GPU shares of a job that has been placed.
  *
  * A share may grow if a new job with the additional memory and the job's remaining time could
- * start: the memory is free, no limit is exceeded and no reservation is delayed. Borrowed memory is
- * not free for this purpose. A share may always shrink.
+ * start: the memory is free, no limit is exceeded, and neither a reservation nor the first job
+ * under a limit is delayed. Borrowed memory is not free for this purpose. A share may always shrink.
  *
  *     struct sched_resize_check c = sched_resize_check(s, inv, id, &larger, now);
  *     if (c.verdict == RESIZE_FITS)
@@ -29,8 +29,8 @@ enum sched_resize_verdict {
 struct sched_resize_check {
     enum sched_resize_verdict verdict;
     uint32_t ordinal;           /* the GPU, up to RESIZE_RESERVED */
-    uint64_t reserved_for;      /* RESIZE_RESERVED: the job */
-    struct reason_clause limit; /* RESIZE_LIMIT */
+    uint64_t reserved_for;      /* RESIZE_RESERVED, or RESIZE_LIMIT with room: the job */
+    struct reason_clause limit; /* any other RESIZE_LIMIT */
 };
 
 /*

@@ -115,7 +115,10 @@ static void add_obstacle(struct text *t, const struct daemon *d, const struct sc
         [RESIZE_RESERVED] = "has that memory reserved for",
     };
     struct reason why = { .count = 1, .clauses = { x->limit } };
-    if (x->verdict == RESIZE_LIMIT)
+    if (x->verdict == RESIZE_LIMIT && x->reserved_for)
+        text_addf(t, "the rest of a limit is reserved for #%s",
+                  jobs_label(d, x->reserved_for).text);
+    else if (x->verdict == RESIZE_LIMIT)
         format_reason_as(t, &why, WORDING_STANDARD, clock_now());
     else if (x->verdict == RESIZE_NODE)
         text_add(t, "the GPU uses the server's RAM, and too little RAM is free");

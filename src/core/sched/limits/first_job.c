@@ -296,6 +296,30 @@ bool first_job_is_spared(struct sched *s, const struct inventory *inv, const str
     return first_job_allows_us(s, inv, e, NULL, now_us, NULL) == INT64_MAX;
 }
 
+uint64_t first_job_delayed_by_growth(struct sched *s, const struct inventory *inv,
+                                     const struct entry *e, const struct job_group *grown,
+                                     const struct placement *p, int64_t now_us)
+{
+    for (uint32_t i = 0; !e->group->query->replica && i < e->group->counter_count; i++) {
+        struct limit_counter *m = e->group->counters[i];
+        struct limit_excess x;
+        if (m->user || !keeps_places(m) || !m->pending || !limit_counter_limits_size(m))
+            continue;
+        const struct query q = query_at(s, inv, now_us);
+        const struct first_job *f = first_ahead_of(&q, m, e);
+        if (!f || entry_ends_us(e) <= f->room_us)
+            continue;
+        struct limit_counter before = f->then; /* it includes `e`, which is not awaited */
+        add_reserved(s, m, f->entry, &before);
+        struct limit_counter after = before;
+        limit_counter_subtract(&after, e);
+        limit_counter_add(&after, grown, p);
+        if (lacks_room(&q, &after, f->entry->group, &x) && x.used > limit_excess_use(&x, &before))
+            return f->entry->id;
+    }
+    return 0;
+}
+
 /* ---- explanations ---- */
 
 static bool can_start(const struct query *q, struct entry *e)

@@ -37,6 +37,14 @@ int64_t first_job_allows_us(struct sched *s, const struct inventory *inv, const 
 bool first_job_is_spared(struct sched *s, const struct inventory *inv, const struct entry *e,
                          int64_t now_us);
 
+/*
+ * Returns the first job whose room running job `e` would take if it grew to `p` and to the CPUs and
+ * RAM of `grown`, a copy of its group; or 0. A user's own limits delay nobody else, and are ignored.
+ */
+uint64_t first_job_delayed_by_growth(struct sched *s, const struct inventory *inv,
+                                     const struct entry *e, const struct job_group *grown,
+                                     const struct placement *p, int64_t now_us);
+
 /* When the limits have room for a pending job. */
 struct limit_outlook {
     uint64_t job_ahead; /* goes first under a limit that blocks it; 0: none */

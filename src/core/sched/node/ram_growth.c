@@ -62,7 +62,8 @@ uint64_t sched_ram_with_margin(uint64_t used_bytes)
 }
 
 /* RAM that counts for no more than the job does already is within any limit. */
-static bool is_within_limits(const struct sched *s, const struct entry *e, uint64_t bytes)
+static bool is_within_limits(struct sched *s, const struct inventory *inv, const struct entry *e,
+                             uint64_t bytes, struct now now)
 {
     struct job_group grown = *e->group;
     struct limit_excess x;
@@ -78,14 +79,15 @@ static bool is_within_limits(const struct sched *s, const struct entry *e, uint6
         limit_counter_subtract(&others, e);
         within = !limit_counter_lacks_room(&others, &grown, &e->run->place, &x);
     }
-    return within;
+    return within && !first_job_delayed_by_growth(s, inv, e, &grown, &e->run->place, now.boot_us);
 }
 
-static bool can_hold(struct sched *s, const struct entry *e, uint64_t bytes, struct now now)
+static bool can_hold(struct sched *s, const struct inventory *inv, const struct entry *e,
+                     uint64_t bytes, struct now now)
 {
     struct window_user booking;
     struct node_view view = NODE_VIEW_ALL;
-    if (!is_within_limits(s, e, bytes))
+    if (!is_within_limits(s, inv, e, bytes, now))
         return false;
     if (booking_user_of_job(s, e, &booking))
         view.user = &booking;
@@ -108,8 +110,8 @@ uint64_t sched_ram_grown_bytes(struct sched *s, const struct inventory *inv, uin
     uint64_t used = e->run->ram.used_bytes, reserved = ram_growth_reserved_bytes(s, e->run);
     if (used <= reserved)
         return reserved;
-    if (can_hold(s, e, sched_ram_with_margin(used), now))
+    if (can_hold(s, inv, e, sched_ram_with_margin(used), now))
         return sched_ram_with_margin(used);
     uint64_t least = node_amount(s, &e->run->need).mem_bytes; /* its use, rounded up */
-    return can_hold(s, e, least, now) ? least : 0;
+    return can_hold(s, inv, e, least, now) ? least : 0;
 }

@@ -132,6 +132,27 @@ static void growth_counts_against_limits(void **state)
     assert_starts(2);
 }
 
+static void growth_leaves_room_for_the_first_job_under_a_limit(void **state)
+{
+    (void)state;
+    struct limits one = LIMITS_NONE;
+    one.mem_ppm = PPM;
+    sched_set_limits(queue, &one, NULL);
+    (void)add_shared();
+    submit(1, 10, 60);
+    submit(2, 18, 60);
+    submit(3, 2, 600);
+    submit(4, 2, 30);
+    assert_starts(1, 3, 4);
+    assert_int_equal(check(3, 8).verdict, RESIZE_LIMIT);
+    assert_int_equal(check(3, 8).reserved_for, 2);
+    assert_int_equal(check(3, 3).verdict, RESIZE_FITS);
+    assert_int_equal(check(4, 8).verdict, RESIZE_FITS); /* it ends before job 1 */
+    end(1);
+    cycle();
+    assert_starts(2);
+}
+
 static double hours_at(uint64_t gib)
 {
     return allocation_of_share(&inv.gpus[0].gpu, gib * GIB).mem_ppm / 1e6 * (double)CLOCK_HOUR;
@@ -207,6 +228,7 @@ int main(void)
         TEST(growth_delays_no_reserved_start),
         TEST(growth_takes_nothing_from_a_job_without_a_start_time),
         TEST(growth_counts_against_limits),
+        TEST(growth_leaves_room_for_the_first_job_under_a_limit),
         TEST(each_period_is_charged_at_its_size),
         TEST(a_wait_for_memory_is_not_charged),
         TEST(a_requeued_job_keeps_its_new_size),

@@ -231,6 +231,24 @@ static void the_reservation_does_not_grow_past_a_quota(void **state)
     assert_starts(1, 2, 3);
 }
 
+static void it_leaves_room_for_the_first_job_under_a_limit(void **state)
+{
+    struct limits all = LIMITS_NONE;
+    (void)state;
+    all.compute_ppm = 3 * PPM;
+    begin_with(1024, true);
+    for (size_t i = 0; i < 12; i++)
+        (void)inventory_add(&inv, gpu_model_a100_80());
+    sched_set_limits(queue, &all, NULL);
+    submit(1, ALICE, HOUR, 1, 0);
+    submit(2, ALICE, 5 * HOUR, 1, 0);
+    submit(3, BOB, HOUR, 2, 0);
+    assert_int_equal(use(2, 100), 0);
+    end(1);
+    cycle();
+    assert_starts(1, 2, 3);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, end_server)
 
 int main(void)
@@ -249,6 +267,7 @@ int main(void)
         TEST(a_recount_keeps_the_growth),
         TEST(nothing_is_reserved_where_ram_is_not_counted),
         TEST(the_reservation_does_not_grow_past_a_quota),
+        TEST(it_leaves_room_for_the_first_job_under_a_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
