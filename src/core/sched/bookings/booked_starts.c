@@ -1,4 +1,6 @@
 /* The start of jobs in a booking, and the partitioning of its GPUs beforehand. */
+#include "core/sched/bookings/booked_starts.h"
+
 #include <stdlib.h>
 
 #include "core/plan/predict_inventory.h"
@@ -10,7 +12,8 @@ struct attempt {
     const struct inventory *inv;
     struct now now;
     struct window_user user;
-    size_t own; /* the job's reservation, which is no obstacle to it; SIZE_MAX: none */
+    size_t own;         /* the job's reservation, which is no obstacle to it; SIZE_MAX: none */
+    int64_t overrun_us; /* see struct booked_lengths */
 };
 
 /* What may be placed on `booked` from now for that long. */
@@ -73,6 +76,8 @@ static bool try_limit(struct attempt *a, const struct entry *e, const struct tim
 {
     struct sched_decision d = { .job_id = e->id };
     bool overruns = later(a->now.boot_us, limit_us) > w->kept.until_us;
+    if (overruns && limit_us > a->overrun_us)
+        return false;
     struct place_rules rules =
         untimed_reservation_rules(a->s, overruns && a->s->reservation.entry != e);
     rules.reserved = confine(a, &w->kept.place, limit_us);
@@ -140,11 +145,11 @@ static bool try_limits(struct attempt *a, const struct entry *e, const struct ti
     return try_limit(a, e, w, limit_us, ret);
 }
 
-bool sched_place_in_booking(struct sched *s, const struct inventory *inv, const struct booking *b,
-                            uint64_t job_id, int64_t longest_us, struct now now,
-                            struct booked_start *ret)
+bool booked_start_try(struct sched *s, const struct inventory *inv, const struct booking *b,
+                      uint64_t job_id, struct booked_lengths lengths, struct now now,
+                      struct booked_start *ret)
 {
-    struct attempt a = { s, inv, now, booking_window_user(b), SIZE_MAX };
+    struct attempt a = { s, inv, now, booking_window_user(b), SIZE_MAX, lengths.overrun_us };
     const struct entry *e = entries_get(&s->entries, job_id);
     const struct time_window *w = find_window(&a);
     if (!e || e->state != ENTRY_PENDING || !w || b->preparing ||
@@ -155,7 +160,22 @@ bool sched_place_in_booking(struct sched *s, const struct inventory *inv, const 
     short_job_reserve_refresh(s, inv, false);
     fit_query_refresh(s, inv, e->group->query);
     a.own = reservation_find(s, e);
-    return try_limits(&a, e, w, longest_us, ret);
+    return try_limits(&a, e, w, lengths.longest_us, ret);
+}
+
+bool sched_place_in_booking(struct sched *s, const struct inventory *inv, const struct booking *b,
+                            uint64_t job_id, int64_t longest_us, struct now now,
+                            struct booked_start *ret)
+{
+    const struct entry *e = entries_get(&s->entries, job_id);
+    if (!e || e->state != ENTRY_PENDING || !booking_is_active(b, now.wall_us))
+        return false;
+    node_refresh(s, inv);
+    short_job_reserve_refresh(s, inv, false);
+    fit_query_refresh(s, inv, e->group->query);
+    const struct booked_lengths lengths = { longest_us, first_job_allows_us(s, inv, e, NULL,
+                                                                            now.boot_us, NULL) };
+    return booked_start_try(s, inv, b, job_id, lengths, now, ret);
 }
 
 int64_t sched_longest_limit_us(const struct sched *s, uint64_t job_id)

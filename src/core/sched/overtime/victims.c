@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "core/sched/blocked_capacity.h"
+#include "core/sched/bookings/booked_starts.h"
 #include "core/sched/bookings/booking_windows.h"
 
 #define CLAIMANTS_MAX 64 /* waiting jobs that are tried in one search */
@@ -15,7 +16,7 @@ struct search {
     const struct entry *waiting;   /* This job is to start. */
     bool has_window;               /* A window of the waiting job has begun. */
     const struct booking *booking; /* It is NULL if the job starts from the queue. */
-    int64_t longest_us;
+    struct booked_lengths lengths;
 };
 
 /* ---- does the job start? ---- */
@@ -23,8 +24,8 @@ struct search {
 static bool starts_in_booking(const struct search *search, const struct inventory *after)
 {
     struct booked_start start;
-    if (!sched_place_in_booking(search->s, after, search->booking, search->waiting->id,
-                                search->longest_us, search->now, &start))
+    if (!booked_start_try(search->s, after, search->booking, search->waiting->id, search->lengths,
+                          search->now, &start))
         return false;
     sched_decision_done(&start.decision);
     return true;
@@ -158,7 +159,7 @@ bool sched_overtime_for_booking(struct sched *s, const struct inventory *inv,
                                 struct now now, struct sched_preemption *ret)
 {
     const struct entry *waiting = entries_get(&s->entries, job_id);
-    const struct search search = { s, inv, now, waiting, .has_window = true, booking, longest_us };
+    struct search search = { s, inv, now, waiting, .has_window = true, booking, { longest_us } };
     bool is_pending = waiting && waiting->state == ENTRY_PENDING;
     if (!is_pending || waiting->doubtful)
         return false;
@@ -166,6 +167,9 @@ bool sched_overtime_for_booking(struct sched *s, const struct inventory *inv,
         return false;
     node_refresh(s, inv);
     fit_query_refresh(s, inv, waiting->group->query);
+    if (first_job_is_spared(s, inv, waiting,
+                            now.boot_us)) /* the stops may bring its room forward */
+        search.lengths.overrun_us = INT64_MAX;
     return choose_victims(&search, ret);
 }
 

@@ -246,6 +246,22 @@ static void a_time_limit_is_shortened_only_a_little_unless_it_was_not_given(void
     assert_int_equal(start_booked(2, 0), 2 * HOUR); /* it delays nobody now */
 }
 
+static void a_job_that_outlasts_its_booking_leaves_room_under_a_limit(void **state)
+{
+    struct limits two = LIMITS_NONE;
+    (void)state;
+    two.compute_ppm = 2 * PPM;
+    begin(8);
+    sched_set_limits(queue, &two, NULL);
+    submit(1, ask_gpus(1), 2 * HOUR);
+    submit(2, ask_gpus(2), HOUR);
+    assert_true(book(wanted(ask_gpus(1), 0, 5 * CLOCK_MINUTE, false)));
+    add((struct sched_job){ .id = 3, .request = ask_gpus(1), .limit_us = 7 * CLOCK_DAY });
+    assert_int_equal(start_booked(3, 0), -1);
+    add((struct sched_job){ .id = 4, .request = ask_gpus(1), .limit_us = HOUR });
+    assert_int_equal(start_booked(4, 0), HOUR); /* it ends before job 1 */
+}
+
 static void a_job_in_a_booking_is_not_preempted_for_its_ram(void **state)
 {
     (void)state;
@@ -473,6 +489,7 @@ int main(void)
         TEST(jobs_in_a_booking_leave_the_rest_of_the_gpu_and_of_the_ram),
         TEST(other_jobs_leave_the_booking_its_ram),
         TEST(a_time_limit_is_shortened_only_a_little_unless_it_was_not_given),
+        TEST(a_job_that_outlasts_its_booking_leaves_room_under_a_limit),
         TEST(a_job_in_a_booking_is_not_preempted_for_its_ram),
         TEST(a_job_is_not_kept_from_its_booking_by_its_own_reservation),
         TEST(exceptions_follow_daylight_saving_time_and_a_move),
