@@ -47,11 +47,12 @@ static void explain_exceeded(struct sched *s, const struct inventory *inv, const
     if (over->counter->first && !is_confined && !e->group->query->replica)
         outlook = first_job_outlook(s, inv, e, now.boot_us);
     if (!outlook.last_job) {
-        explain_limit(s, e->group, over, now, x);
+        explain_limit(s, e->group, outlook.lasting.counter ? &outlook.lasting : over, now, x);
         return;
     }
     add_limit(e->group, over, x);
-    add_outlook(&outlook, now, x);
+    if (!outlook.keeps_no_place)
+        add_outlook(&outlook, now, x);
 }
 
 /* After a reload, a job can be larger than a limit. No other limit matters then. */

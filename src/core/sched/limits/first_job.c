@@ -76,7 +76,8 @@ struct wait {
     struct limit_counter *then; /* copies of the group's counters, without the awaited jobs */
     const struct entry **awaited;
     size_t count, alloc;
-    const struct entry *last; /* the awaited job that ends last; NULL: none */
+    const struct entry *last;    /* the awaited job that ends last; NULL: none */
+    struct limit_excess lasting; /* what remains exceeded after all jobs have ended */
 };
 
 static void wait_done(struct wait *w)
@@ -137,8 +138,11 @@ static bool find_awaited(const struct query *q, const struct job_group *g, struc
         while (keeps_places(g->counters[i]) && lacks_room(q, &w->then[i], g, &x)) {
             x.counter = g->counters[i];
             const struct entry *e = next_to_end(q->s, w, &x);
-            if (!e)
+            if (!e) {
+                w->lasting = x;
+                w->lasting.used = limit_excess_use(&x, x.counter);
                 return false;
+            }
             await(w, g, e);
         }
     return true;
@@ -351,8 +355,13 @@ struct limit_outlook first_job_outlook(struct sched *s, const struct inventory *
     struct limit_outlook outlook = { .room_us = INT64_MAX };
     AUTO(wait) struct wait w = { .then = NULL };
     struct limit_excess x;
-    if (!find_awaited(&q, g, &w) || !w.last)
+    if (!find_awaited(&q, g, &w)) {
+        outlook.lasting = w.lasting;
         return outlook;
+    }
+    if (!w.last)
+        return outlook;
+    outlook.keeps_no_place = !prospect_of_start(s, inv, best, q.now);
     for (uint32_t i = 0; i < g->counter_count; i++)
         if (keeps_places(g->counters[i]) && lacks_room(&q, g->counters[i], g, &x))
             best = best_of(&q, g->counters[i], best);

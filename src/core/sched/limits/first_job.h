@@ -47,9 +47,11 @@ uint64_t first_job_delayed_by_growth(struct sched *s, const struct inventory *in
 
 /* When the limits have room for a pending job. */
 struct limit_outlook {
-    uint64_t job_ahead; /* goes first under a limit that blocks it; 0: none */
-    uint64_t last_job;  /* the last of the running jobs that it waits for; 0: none or unknown */
-    int64_t room_us;    /* when that job reaches its time limit; INT64_MAX: it has none */
+    uint64_t job_ahead;  /* goes first under a limit that blocks it; 0: none */
+    uint64_t last_job;   /* the last of the running jobs that it waits for; 0: none or unknown */
+    int64_t room_us;     /* when that job reaches its time limit; INT64_MAX: it has none */
+    bool keeps_no_place; /* it cannot start even then, so later jobs may take the room */
+    struct limit_excess lasting; /* a limit in which no job's end makes room; or no `counter` */
 };
 struct limit_outlook first_job_outlook(struct sched *s, const struct inventory *inv,
                                        const struct entry *e, int64_t now_us);

@@ -222,6 +222,37 @@ static void nor_does_a_job_that_waits_for_a_service(void **state)
     assert_starts(1, 21);
 }
 
+static void a_job_that_keeps_no_place_is_told_no_time(void **state)
+{
+    (void)state;
+    begin();
+    for (size_t i = 0; i < 5; i++)
+        inv.gpus[i].quarantined = true;
+    submit(20, LIGHT, CLOCK_HOUR, 4);
+    submit(21, LIGHT, TASK_US, 1);
+    assert_starts(21);
+    assert_int_equal(why(20).limit_frees_us, 0);
+    assert_false(is_told(20, "below the limit"));
+}
+
+static void a_job_is_told_of_the_limit_that_a_service_fills(void **state)
+{
+    struct limits each = LIMITS_NONE;
+    (void)state;
+    each.running = 2;
+    each.compute_ppm = 2 * PPM;
+    begin_with(&(struct sched_policy)SCHED_POLICY_DEFAULT, NULL);
+    sched_set_limits(queue, NULL, &each);
+    struct sched_job replica = job_of(1, LIGHT, 0, 1);
+    text_fit(replica.service, sizeof replica.service, "chat");
+    add(replica);
+    cycle();
+    submit(21, LIGHT, TASK_US, 1);
+    submit(20, LIGHT, CLOCK_HOUR, 2); /* the end of job 21 makes room only under `running` */
+    assert_starts(1, 21);
+    assert_true(is_told(20, "2 in use, 2 requested; the start time is unknown because #1 has no"));
+}
+
 /* Job 3 precedes job 1 by its nice value, 1 precedes 2, and 2 precedes 3. */
 static void a_circle_in_the_order_blocks_nobody(void **state)
 {
@@ -283,6 +314,8 @@ int main(void)
         TEST(nor_does_a_job_whose_only_placement_is_larger),
         TEST(nor_does_a_job_that_needs_failed_gpus),
         TEST(nor_does_a_job_that_waits_for_a_service),
+        TEST(a_job_that_keeps_no_place_is_told_no_time),
+        TEST(a_job_is_told_of_the_limit_that_a_service_fills),
         TEST(a_circle_in_the_order_blocks_nobody),
         TEST(a_users_later_jobs_leave_room_under_the_soft_limit),
     };
