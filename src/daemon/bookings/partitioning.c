@@ -96,6 +96,8 @@ void bookings_mark(struct daemon *d)
             return;
     struct inventory_gpu *c =
         inventory_gpu_by_uuid(gpus_cached_inventory(d), all->reconfig.apply.plan.steps[0].gpu_uuid);
-    if (c && !c->reserved[0])
-        text_fit(c->reserved, sizeof c->reserved, "it is being partitioned");
+    if (!c || c->reserved[0])
+        return;
+    text_fit(c->reserved, sizeof c->reserved, "it is being partitioned");
+    c->changing = true;
 }

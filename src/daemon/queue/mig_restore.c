@@ -192,8 +192,10 @@ void mig_restore_mark(struct daemon *d)
         return;
     const struct plan *p = &d->mig_restore->reconfig.apply.plan;
     struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_cached_inventory(d), p->steps[0].gpu_uuid);
-    if (c && !c->reserved[0])
-        text_fit(c->reserved, sizeof c->reserved, "MIG is being disabled");
+    if (!c || c->reserved[0])
+        return;
+    text_fit(c->reserved, sizeof c->reserved, "MIG is being disabled");
+    c->changing = true;
 }
 
 /* ---- the removal of Divvy ---- */

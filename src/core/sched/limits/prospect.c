@@ -21,6 +21,15 @@ static bool is_unlimited_job(const struct entry *e)
     return e->limit_us == INT64_MAX && !e->group->query->replica;
 }
 
+/* A GPU that is being reconfigured is back within seconds. */
+static void finish_change(struct inventory_gpu *c)
+{
+    if (c->changing)
+        c->reserved[0] = '\0';
+    if (inventory_gpu_closed(c) == CLOSED_MODE)
+        c->gpu.mig_pending = c->gpu.mig_now;
+}
+
 static bool gpus_suffice(struct sched *s, const struct inventory *inv, const struct fit_query *q,
                          struct now now)
 {
@@ -35,6 +44,8 @@ static bool gpus_suffice(struct sched *s, const struct inventory *inv, const str
         return true;
     AUTO(inventory) struct inventory copy = { .gpus = NULL };
     simulate_copy_inventory(inv, &copy);
+    for (size_t i = 0; i < copy.gpu_count; i++)
+        finish_change(&copy.gpus[i]);
     for (const struct entry *e = s->runs; e; e = e->right)
         if (is_unlimited_job(e))
             simulate_job_end(&copy, e->id, now.boot_us);

@@ -222,6 +222,36 @@ static void nor_does_a_job_that_waits_for_a_service(void **state)
     assert_starts(1, 21);
 }
 
+/* The caller has closed every GPU but the first, which task 1 leaves. */
+static void expect_place_is_kept(void)
+{
+    finish(1);
+    assert_starts();
+    assert_true(is_told(5, "; #20 goes first"));
+}
+
+static void a_job_keeps_its_place_while_gpus_are_reconfigured(void **state)
+{
+    (void)state;
+    begin();
+    sweep_and_wide_job(TASK_US);
+    for (size_t i = 1; i < inv.gpu_count; i++) {
+        inv.gpus[i].changing = true;
+        text_fit(inv.gpus[i].reserved, sizeof inv.gpus[i].reserved, "MIG is being disabled");
+    }
+    expect_place_is_kept();
+}
+
+static void and_while_gpus_await_the_reset_of_a_mode_change(void **state)
+{
+    (void)state;
+    begin();
+    sweep_and_wide_job(TASK_US);
+    for (size_t i = 1; i < inv.gpu_count; i++)
+        inv.gpus[i].gpu.mig_pending = !inv.gpus[i].gpu.mig_now;
+    expect_place_is_kept();
+}
+
 static void a_job_that_keeps_no_place_is_told_no_time(void **state)
 {
     (void)state;
@@ -314,6 +344,8 @@ int main(void)
         TEST(nor_does_a_job_whose_only_placement_is_larger),
         TEST(nor_does_a_job_that_needs_failed_gpus),
         TEST(nor_does_a_job_that_waits_for_a_service),
+        TEST(a_job_keeps_its_place_while_gpus_are_reconfigured),
+        TEST(and_while_gpus_await_the_reset_of_a_mode_change),
         TEST(a_job_that_keeps_no_place_is_told_no_time),
         TEST(a_job_is_told_of_the_limit_that_a_service_fills),
         TEST(a_circle_in_the_order_blocks_nobody),
