@@ -225,6 +225,18 @@ def test_a_sweep_on_mixed_gpus_is_not_said_to_ask_for_one_model(box):
     assert "1 whole GPU on " in harness.on_terminal([*submit, "--", "true"], box.divvy.env)
 
 
+def test_an_index_that_mig_can_move_is_refused(box):
+    """libcuda 550 calls the third GPU 1 here, and the second one 2. All drivers agree on 0."""
+    divvy, machine = box.divvy, box.machine.up("h100-80gb-sxm:3")
+    uuids = [gpu["uuid"] for gpu in machine.status()["cards"]]
+    divvy.run("slice", "create", "--yes", "gpu1", "3g.40gb")
+    for index in 1, 2:
+        env = {"CUDA_VISIBLE_DEVICES": f"0,{index}", "CUDA_DEVICE_ORDER": "PCI_BUS_ID"}
+        assert f"use UUIDs. GPU {index} of nvidia-smi is {uuids[index]}" in refusal(divvy.run("start", env=env, check=False))
+    divvy.run("start", env={"CUDA_VISIBLE_DEVICES": f"0,{uuids[2]}"})
+    assert [gpu["pool"] for gpu in divvy.json("gpus")["cards"]] == ["queue", "off", "queue"]
+
+
 def test_refusals_create_nothing(box):
     divvy = box.divvy
     assert refusal(divvy.run("start", check=False)).count("divvy-sim up") == 1

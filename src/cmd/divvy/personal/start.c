@@ -55,6 +55,24 @@ static bool indexes_follow_pci(const struct inventory *inv)
     return true;
 }
 
+/* Some drivers number the whole GPUs first, then those with slices, and then the empty ones. */
+static int mig_rank(const struct gpu *c)
+{
+    return !c->mig_now ? 0 : c->slice_count ? 1 : 2;
+}
+
+/* Whether such a driver can give this index to another GPU than the PCI order does. */
+static bool mig_moves_index(const struct inventory *inv, size_t index)
+{
+    int own = mig_rank(&inv->gpus[index].gpu);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        int other = mig_rank(&inv->gpus[i].gpu);
+        if (i < index ? other > own : other < own)
+            return true;
+    }
+    return false;
+}
+
 /* Returns how many slices of `c` match. */
 static size_t select_slices(const struct gpu *c, const char *word, struct text *t)
 {
@@ -79,6 +97,11 @@ static int select_gpu(const struct inventory *inv, const char *word, struct text
         return err_set(e, -EINVAL,
                        "the GPUs differ, so the indexes in CUDA_VISIBLE_DEVICES are ambiguous; use "
                        "UUIDs, or set CUDA_DEVICE_ORDER=PCI_BUS_ID");
+    if (index < inv->gpu_count && mig_moves_index(inv, index))
+        return err_set(e, -EINVAL,
+                       "a GPU has MIG enabled, so the index %" PRIu64 " in CUDA_VISIBLE_DEVICES is "
+                       "ambiguous; use UUIDs. GPU %" PRIu64 " of nvidia-smi is %s",
+                       index, index, inv->gpus[index].gpu.uuid);
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const char *uuid = inv->gpus[i].gpu.uuid;
         if (i == index || (text_starts(word, "GPU-") && text_starts(uuid, word))) {
