@@ -500,6 +500,7 @@ static int start_driver_workers(struct daemon *d, struct err *e)
         return err_set(e, r, "%s", still.text);
     if (r < 0) /* if a GPU hangs for the old worker, ours detects that in the usual way */
         log_line(LOG_WARN, "%s", still.text);
+    d->serve_boot_us = clock_now().boot_us + SERVE_US; /* that wait has not asked the driver */
     await_layout_command(d);
     ignored_gpus_open(d);
     strv_add(&d->child_options, "--alive");
@@ -538,7 +539,6 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
     d->private_root = serves_one_user(a);
     d->personal = file_exists_under(root_of(a), PATH_PERSONAL_LOCK);
     d->started_wall_us = clock_now().wall_us;
-    d->serve_boot_us = clock_now().boot_us + SERVE_US;
     int r = paths_open(&d->paths, a, e);
     if (r == 0)
         r = config_open(d, a, e);
