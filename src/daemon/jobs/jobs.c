@@ -15,6 +15,7 @@
 #include "daemon/jobs/start_retries.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/users/users.h"
+#include "core/gpu/health_cause.h"
 #include "core/job/charge.h"
 #include "config/sched_policy.h"
 #include "core/sched/node/dominant_share.h"
@@ -575,10 +576,23 @@ bool job_unplace(struct job *j)
     return job_transition(j, JOB_EV_UNREADY, &nothing);
 }
 
-/* A job that was preempted while it was preparing only gives up its placement. */
+/* Tests and benchmarks are given their GPU, and judge it themselves. */
+static bool has_closed_gpu(const struct job *j)
+{
+    const struct placement *p = &j->attempt->place;
+    for (size_t i = 0; !j->gpu_test && !j->tenant && i < p->count; i++) {
+        const struct inventory_gpu *c =
+            inventory_gpu_by_uuid(gpus_cached_inventory(j->daemon), p->items[i].gpu_uuid);
+        if (c && !health_accepts_jobs(c->health.state) && !health_cause_is_cuda(&c->part))
+            return true;
+    }
+    return false;
+}
+
+/* A job that was preempted, or whose GPU failed, while it was preparing gives up its placement. */
 void job_launch(struct job *j)
 {
-    if (j->attempt->preempted_for) {
+    if (j->attempt->preempted_for || has_closed_gpu(j)) {
         (void)job_unplace(j); /* a failed write reloads the state */
     } else if (job_transition(j, JOB_EV_READY, NULL)) {
         j->attempt->launch = true;

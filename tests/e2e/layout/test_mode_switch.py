@@ -77,6 +77,37 @@ def test_the_next_divvyd_leaves_the_gpu_alone_and_serves_the_other(box, switch):
     assert in_mig_mode(box.machine) == [0] and "card-switching" not in findings(box)
 
 
+def test_the_next_divvyd_knows_the_gpus_when_it_answers(box, switch):
+    """It first waits for the old worker. With a running job, only a short wait for the driver follows."""
+    box.divvy.configure(QUEUE)
+    box.divvy.start()
+    box.divvy.wait_state(box.divvy.submit("--gpus", "1", "--card", "gpu1", "--", "sleep", "1000"), "running")
+    box.divvy.submit("--slice", "1g.10gb", "--card", "gpu0", "--", "true")
+    switch.wait_until_begun()
+
+    def gpus_in_first_answer():
+        box.divvy.kill()
+        box.divvy.launch()
+        answer = until(lambda: box.divvy.run("status", "--json", check=False).stdout, "divvyd answers")
+        return json.loads(answer)["cards"]
+
+    assert any(gpus_in_first_answer() == 2 for _ in range(3))  # a busy machine can miss that short wait
+    switch.finish()
+
+
+def test_a_job_does_not_start_on_a_gpu_that_failed_while_it_was_prepared(box):
+    box.machine.up("h100-80gb-sxm:2")
+    switch = HeldSwitch(box)
+    box.divvy.configure(QUEUE)
+    divvy = box.divvy.start()
+    job = divvy.submit("--slice", "1g.10gb", "--", "divvy-probe", "-q")
+    switch.wait_until_begun()
+    first = divvy.show(job)["place"][0]["gpu"]
+    divvy.run("health", "out", f"gpu{first}")
+    switch.finish()
+    assert divvy.wait_state(job, "completed")["place"][0]["gpu"] == 1 - first
+
+
 @pytest.mark.parametrize("restarted", [False, True])
 def test_a_switch_that_hangs_is_reported_and_not_killed(box, switch, restarted):
     job, worker = begin(box, switch, "driver_timeout: 1s\n")
