@@ -340,7 +340,9 @@ def test_a_private_instance_needs_no_lock_and_then_changes_no_gpu(box):
     for request in "--gpus=1", "--gpu-mem=5G":
         seen = divvy.run("run", request, "--", "divvy-probe", "--json", "--mem", "1G", user=65534).stdout
         assert [device["uuid"] for device in json.loads(seen)["devices"]] == of_gpus(divvy, "uuid")
-    assert "only root" in divvy.run("submit", "-o/dev/null", "--slice=1g.10gb", "--", "true", user=65534, check=False).stderr
+    warning = divvy.run("submit", "-o/dev/null", "--slice=1g.10gb", "--", "true", user=65534, check=False).stderr
+    assert "cannot start until MIG can be changed on gpu0" in warning
+    assert "only root can reconfigure it" in divvy.run("gpus", user=65534).stdout
 
 
 # ---- on the reference servers, without a variable ----

@@ -12,7 +12,9 @@ nvml, gpu, gi, ci = CDLL("libnvidia-ml.so.1"), c_void_p(), c_void_p(), c_void_p(
 assert not (nvml.nvmlInit_v2() or nvml.nvmlDeviceGetHandleByIndex_v2(0, byref(gpu)) or
             nvml.nvmlDeviceSetMigMode(gpu, 1, byref(c_uint())))
 for _ in range(2):
-    assert not (nvml.nvmlDeviceCreateGpuInstance(gpu, 9, byref(gi)) or nvml.nvmlGpuInstanceCreateComputeInstance(gi, 2, byref(ci)))
+    assert not (nvml.nvmlDeviceCreateGpuInstance(gpu, 9, byref(gi)) or
+                nvml.nvmlGpuInstanceGetComputeInstanceProfileInfo(gi, 2, 0, (c_uint * 9)()) or
+                nvml.nvmlGpuInstanceCreateComputeInstance(gi, 2, byref(ci)))
 """
 # Runs its arguments under a seccomp filter that answers SO_PEERGROUPS as gVisor does.
 WITHOUT_PEER_GROUPS = """import ctypes, errno, os, platform, struct, sys
