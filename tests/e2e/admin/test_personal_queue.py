@@ -237,6 +237,14 @@ def test_an_index_that_mig_can_move_is_refused(box):
     assert [gpu["pool"] for gpu in divvy.json("gpus")["cards"]] == ["queue", "off", "queue"]
 
 
+def test_driver_535_keeps_the_pci_order_beside_mig(box):
+    divvy = box.divvy
+    box.machine.up("h100-80gb-sxm:3", "--driver", "535.261.03")
+    divvy.run("slice", "create", "--yes", "gpu1", "3g.40gb")
+    divvy.run("start", env={"CUDA_VISIBLE_DEVICES": "2", "CUDA_DEVICE_ORDER": "PCI_BUS_ID"})
+    assert [gpu["pool"] for gpu in divvy.json("gpus")["cards"]] == ["off", "off", "queue"]
+
+
 def test_refusals_create_nothing(box):
     divvy = box.divvy
     assert refusal(divvy.run("start", check=False)).count("divvy-sim up") == 1

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -15,6 +16,7 @@
 #include "core/messages/phrase.h"
 
 #define ENDING_WAIT_US (5 * CLOCK_SECOND)
+#define LAST_BRANCH_IN_PCI_ORDER 535 /* beside MIG; libcuda 550 ignores CUDA_DEVICE_ORDER there */
 
 static const char doc[] =
     "Start or resume your personal queue, without root. It uses all GPUs, or those in "
@@ -46,12 +48,17 @@ static int read_gpus(const struct session *s, struct inventory *ret, struct err 
                    "first run 'divvy-sim up rtx4090:2', and then: eval \"$(divvy-sim env)\"");
 }
 
+static bool asks_for_pci_order(void)
+{
+    return text_same(getenv("CUDA_DEVICE_ORDER"), "PCI_BUS_ID");
+}
+
 /* By default CUDA numbers the fastest GPU first, which NVML cannot tell. */
 static bool indexes_follow_pci(const struct inventory *inv)
 {
     for (size_t i = 1; i < inv->gpu_count; i++)
         if (!text_same(inv->gpus[i].gpu.gpu_model.name, inv->gpus[0].gpu.gpu_model.name))
-            return text_same(getenv("CUDA_DEVICE_ORDER"), "PCI_BUS_ID");
+            return asks_for_pci_order();
     return true;
 }
 
@@ -64,6 +71,8 @@ static int mig_rank(const struct gpu *c)
 /* Whether such a driver can give this index to another GPU than the PCI order does. */
 static bool mig_moves_index(const struct inventory *inv, size_t index)
 {
+    if (asks_for_pci_order() && strtoul(inv->driver_version, NULL, 10) <= LAST_BRANCH_IN_PCI_ORDER)
+        return false;
     int own = mig_rank(&inv->gpus[index].gpu);
     for (size_t i = 0; i < inv->gpu_count; i++) {
         int other = mig_rank(&inv->gpus[i].gpu);
