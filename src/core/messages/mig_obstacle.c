@@ -8,7 +8,7 @@ static const struct {
     const char *cause, *remedy;
 } obstacles[] = {
     [OBSTACLE_PRIVILEGES] = {
-        "Divvy lacks the capability CAP_SYS_ADMIN, as is usual in a container",
+        "Divvy lacks the capability CAP_SYS_ADMIN, as is usual in a container or without root",
         "run divvyd as root on the host, or let jobs share the GPU in mode shared",
     },
     [OBSTACLE_DRM] = {
