@@ -110,7 +110,9 @@ CLAIMS = {
             [DOWNGRADE, "test_a_store_from_the_future_is_left_alone"],
     },
     "docs/admin/quotas.md": {
-        "Running jobs continue during a reload": ["test_a_changed_file_is_reported_until_it_is_reloaded"],
+        "Running jobs continue, even if they exceed a new quota": [
+            "test_a_changed_file_is_reported_until_it_is_reloaded",
+            "test_a_new_group_quota_holds_the_sweep_that_prompted_it"],
         "the previous configuration stays in effect": ["test_a_rejected_file_leaves_the_previous_configuration"],
     },
     "docs/admin/install.md": {

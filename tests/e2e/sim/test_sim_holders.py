@@ -43,4 +43,4 @@ def test_an_empty_gpu_in_mig_mode_can_fail_cuda_on_the_others(box):
     machine = box.machine.up("a100-80gb:2", "--with", "empty-mig-fails")
     assert enable(machine) == 0
     assert harness.run("divvy-probe", env=machine.env, check=False).returncode == 3
-    harness.run("divvy-probe", env={**machine.env, "CUDA_VISIBLE_DEVICES": "1"})
+    harness.run("divvy-probe", env={**machine.env, "CUDA_VISIBLE_DEVICES": machine.status()["cards"][1]["uuid"]})
