@@ -67,8 +67,10 @@ def text_at(structure, word):
 class Caller:
     def __init__(self, env, library=None, under=(), **options):
         """`library` replaces DIVVY_NVML, `under` is a command that runs its arguments, and `options` are Popen's."""
+        import harness  # not at the top: the process that makes the calls cannot import it
+
         self.process = subprocess.Popen(
-            [*under, sys.executable, "-S", __file__, library or env["DIVVY_NVML"]],
+            [*under, sys.executable, "-S", harness.SOURCE / "tests/lib/nvml_caller.py", library or env["DIVVY_NVML"]],
             env=env,
             text=True,
             stdin=subprocess.PIPE,
