@@ -15,6 +15,7 @@
 #define SETTINGS (KNOWN_COMPUTE_MODE | KNOWN_APP_CLOCKS)
 /* The driver frees memory shortly after a process exits. */
 #define MEMORY_WAIT_US (5 * CLOCK_SECOND)
+#define SNAPSHOT_WAIT_US (30 * CLOCK_SECOND) /* for a snapshot that was taken after that time */
 #define RESTORE_WAIT_US (30 * CLOCK_SECOND)
 /* Most memory that the driver itself uses on an empty slice or GPU, in any generation or mode. */
 #define SLICE_OWN_BYTES (UINT64_C(512) << 20)
@@ -121,7 +122,10 @@ static uint64_t left_on_slice(const struct gpu_record *m, const struct placement
     return s->mem_used_bytes > SLICE_OWN_BYTES ? s->mem_used_bytes : 0;
 }
 
-/* Returns true while memory without a process may still be freed; later, quarantines the GPU. */
+/*
+ * Returns true while memory without a process may still be freed; later, quarantines the GPU. That
+ * needs a late snapshot of this GPU: an early one can show the memory of the exiting process.
+ */
 static bool memory_waits(struct job *j, int64_t waited_us)
 {
     const struct placement *p = &j->attempt->place;
@@ -131,9 +135,10 @@ static bool memory_waits(struct job *j, int64_t waited_us)
         if (!m || !m->present || m->silent || m->last.health != GPU_OK)
             continue;
         uint64_t left = item->kind != ALLOCATION_SLICE ? left_on_gpu(m) : left_on_slice(m, item);
-        if (left && waited_us < MEMORY_WAIT_US)
+        bool is_late = m->last_boot_us - j->attempt->exit_seen_boot_us >= MEMORY_WAIT_US;
+        if (left && !is_late && waited_us < SNAPSHOT_WAIT_US)
             return true;
-        if (!left)
+        if (!left || !is_late)
             continue;
         AUTO(text) struct text why = TEXT_INIT;
         text_addf(&why, "#%s is gone, and ", job_label(&j->facts).text);

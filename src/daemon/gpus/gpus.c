@@ -385,6 +385,7 @@ static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
     m->last = *c;
     memset(c, 0, sizeof *c);
     m->last.ordinal = m->row.ordinal;
+    m->last_boot_us = taken.boot_us;
     m->seen = true;
     free(take_ptr(m->owners)); /* recomputed by process_owners_resolve */
 }

@@ -42,6 +42,7 @@ struct gpu_record {
     struct config_gpu
         configured;          /* the values in divvy.yaml when its pool and mode were last set */
     struct gpu last;         /* the last snapshot, updated by completed steps */
+    int64_t last_boot_us;    /* when that snapshot began; later ones are ignored during a step */
     uint64_t *owners;        /* job ID of each process in `last`; 0: not a job's */
     bool present;            /* in the last snapshot */
     bool ignored;            /* by divvy.yaml; row.pool is off, whatever the database says */

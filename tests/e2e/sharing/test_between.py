@@ -1,7 +1,10 @@
 """Between two owners: what one leaves on a card is not what the next one finds."""
 import json
+import os
 import pathlib
+import signal
 import sys
+import time
 
 import pytest
 
@@ -102,6 +105,31 @@ def test_memory_that_stays_in_use_drains_the_card(divvy, box):
     other = divvy.submit("--slice", "2g.20gb", "--", "true")
     assert divvy.wait(other)["state"] == "completed"
     assert divvy.show(other)["place"][0]["gpu"] != gpu
+
+
+@pytest.mark.root
+@pytest.mark.slow
+def test_memory_that_is_freed_while_a_neighbor_is_created_disables_nothing(divvy, box):
+    """divvyd ignores a GPU's snapshots during a step, so its last one still has the memory."""
+    require("initial PID namespace")
+    on_gpu0 = ("--slice", "2g.20gb", "--card", "gpu0", "--")
+    job = divvy.submit(*on_gpu0, "sleep", "1000")
+    divvy.wait_state(job, "running")
+    box.machine.sim("fault", "gpu0", "leak:4096")
+    harness.until(lambda: card(divvy)["slices"][0]["mem_used_bytes"] >= 4 << 30, "divvyd has seen the memory")
+    worker = int(harness.run("pgrep", "-P", divvy.daemon.pid, "-x", "divvyd-act").stdout)
+    os.kill(worker, signal.SIGSTOP)
+    try:
+        neighbor = divvy.submit(*on_gpu0, "true")
+        divvy.wait_state(neighbor, "preparing")
+        box.machine.sim("fault", "gpu0", "none")
+        divvy.run("cancel", job)
+        time.sleep(9)  # the five seconds that the driver gets to free memory, and two polls
+    finally:
+        os.kill(worker, signal.SIGCONT)
+    assert divvy.wait(job)["state"] == "cancelled"
+    assert not card(divvy).get("quarantine")
+    assert divvy.wait(neighbor)["state"] == "completed"
 
 
 def test_a_word_that_is_none_is_refused(box, machine):
