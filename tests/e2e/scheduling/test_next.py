@@ -63,8 +63,7 @@ def test_users_and_an_operator_on_a_server_as_set_up(box):
         server.shell("divvy pool all queue")
 
         def submit(user, limit):
-            cpus = ["--cpus", "1"] if user == "anna" else []  # so that Ben cannot take over her reservation
-            return server.divvy("submit", "--gpus", "1", *cpus, "--time", limit, *SLEEP, user=user)["id"]
+            return server.divvy("submit", "--gpus", "1", "--time", limit, *SLEEP, user=user)["id"]
 
         def starts_after(job):
             server.cancel(job)
@@ -75,9 +74,11 @@ def test_users_and_an_operator_on_a_server_as_set_up(box):
         assert server.shell(f"divvy change {urgent} --next", "ben", check=False).returncode == 5
         server.shell(f"divvy change {urgent} --next", "anna")
         assert "first among the jobs of anna" in why(server.divvy("why", urgent))["next"]
-        bens = [submit("ben", "12h"), submit("ben", "12h")]
         assert starts_after(first) == [urgent]
 
+        server.shell(f"divvy hold {short} {shorter}", "anna")  # which gives up her reservation
+        bens = [submit("ben", "12h"), submit("ben", "12h")]
+        server.shell(f"divvy release {short} {shorter}", "anna")
         server.shell(f"divvy change {shorter} --next", "anna")  # Ben has used less, and has the reservation
         server.shell(f"divvy change {short} --next")
         assert f"#{bens[0]}" in why(server.divvy("why", short))["kept for"]
