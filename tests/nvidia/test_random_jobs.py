@@ -194,7 +194,7 @@ def test_random_jobs_complete_and_leave_the_gpus_whole(box, model):
 
     def slices_of_the_administrator():
         slices = divvy.ask("GET", "/v1/inventory?fresh=true")[1]["cards"][OTHER]["slices"]
-        return sorted(one["address"] for one in slices)
+        return sorted(one["address"] for one in slices or ())  # null while MIG is off
 
     expected = sorted(f"gpu{OTHER}/{profile}@{start}" for profile, start in administrator.left[1])
     harness.until(lambda: slices_of_the_administrator() == expected, f"Divvy lists {expected}", every=0.2)
