@@ -103,7 +103,7 @@ static bool blocks(const struct rule *r, const struct job *j, bool alone)
 {
     if (!counts(r, j, j) || (r->lets_one_run && (alone || !used(r, j, RUNNING))))
         return false;
-    for (int of = 0; of < RESOURCES; of++)
+    for (enum resource of = 0; of < RESOURCES; of++)
         if (j->size[of] && r->max[of] != LIMIT_NONE &&
             (alone ? 0 : used(r, j, of)) + j->size[of] > r->max[of])
             return true;

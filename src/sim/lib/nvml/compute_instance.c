@@ -94,7 +94,7 @@ NVML(nvmlGpuInstanceGetComputeInstanceProfileInfoV, nvmlGpuInstance_t instance, 
     nvmlReturn_t rc = find_by_index(instance, index, engines, info, &v, &c);
     if (rc != NVML_SUCCESS)
         return rc;
-    if (!has_valid_version(info))
+    if (!info || !has_valid_version(info))
         return NVML_ERROR_INVALID_ARGUMENT;
     bool v3 = has_version_3(info);
     bool clears_version = v.faithful && core_branch() >= 550;
