@@ -71,7 +71,8 @@ def test_doctor_gives_the_command_after_a_killed_switch(box, gpus):
         until(lambda: "it is unbound; run as root: echo 0000:07:00.0 >" in box.divvy.said(), "divvyd gives it too")
     assert "unhealthy" not in findings(box), "nobody is sent to check the GPU's power and slot"
     machine.sim("fault", "gpu0", "driver:nvidia")
-    box.divvy.wait_state(job, "completed")
+    # A failed change is retried only after a pause.
+    assert box.divvy.wait(job, 4 * PATIENCE)["state"] == "completed"
 
 
 @pytest.mark.parametrize(
