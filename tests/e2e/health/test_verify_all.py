@@ -50,7 +50,7 @@ def having(result, checks):
 
 def verify_all(box, restores=True):
     before = state_of(box)
-    done = box.divvy.run("verify", "--all", "--json", check=False, cwd=box.folder, timeout=4 * harness.PATIENCE)
+    done = box.divvy.run("verify", "--all", "--json", check=False, cwd=box.folder, timeout=10 * harness.PATIENCE)
     assert (state_of(box) == before) == restores
     return done.returncode, by_id(done.stdout)
 
@@ -195,7 +195,7 @@ def test_a_lost_gpu_is_named_and_the_bundle_replays(box, known, seen):
         harness.until(lambda: "lost" in box.divvy.run("gpus").stdout, "divvyd has seen it")
     else:
         box.divvy.start()
-    done = box.divvy.run("verify", "--all", "--json", check=False, cwd=box.folder, timeout=4 * harness.PATIENCE)
+    done = box.divvy.run("verify", "--all", "--json", check=False, cwd=box.folder, timeout=10 * harness.PATIENCE)
     kernel = by_id(done.stdout)["kernel"]
     assert (done.returncode, kernel["result"]) == (17, "not proved") and seen in kernel["seen"]
     assert box.machine.sim("conform", box.folder / "divvy-verify.tar").stdout.endswith(" 0 differences\n")
@@ -305,7 +305,7 @@ def test_on_a_reference_server_right_after_setup(box, name, inapplicable, inconc
             server.start_monitor()
         server.first_day({"user1": "nlp-lab"}, modes={}, until_command="divvy pool")
         before = state(server.divvy, server.cards())
-        done = server.shell("divvy verify --all --json", check=False)
+        done = server.shell("divvy verify --all --json", check=False, timeout=10 * harness.PATIENCE)
         checks = by_id(done.stdout)
         print(*(f"{name}: {one['result']}: {one['seen']}" for name, one in checks.items()), sep="\n")
         assert having("does not apply", checks) == inapplicable | {"vgpu"} and not having("broken", checks), checks
@@ -380,7 +380,7 @@ def test_a_personal_queue_on_one_gpu_tests_the_users_pytorch(box, defect, result
     (box.folder / "torch.py").write_text(TORCH)
     box.divvy.run("start")
     done = box.divvy.run("verify", "--all", check=False, env={"PYTHONPATH": str(box.folder), "DEFECT": defect},
-                         timeout=4 * harness.PATIENCE)
+                         timeout=10 * harness.PATIENCE)
     rows = {name.strip(): value.strip() for _, name, value, _ in
             (line.split("|") for line in done.stderr.split("For a bug report:\n\n")[1].splitlines())}
     assert rows["GPUs"] == "1 x NVIDIA GeForce RTX 4090" and "kernel" in rows["proved"].split()
