@@ -119,11 +119,13 @@ CLAIMS = {
         "The package cannot be removed while jobs are running": [REMOVAL],
         "purging deletes both": [REMOVAL],
     },
-    "docs/admin/operations.md": {
+    "docs/admin/mig.md": {
         "After a reboot or a driver upgrade, divvyd recreates the same slices":
             ["test_kept_over_a_reboot", "test_kept_over_a_driver_that_is_loaded_anew"],
         "`divvy-layout.service` restores the layout": ["test_restored_over_a_reboot_without_a_daemon"],
         "divvyd completes the change after the reboot": ["test_a_reboot_is_asked_for_once_and_gone_on_with"],
+    },
+    "docs/admin/operations.md": {
         "Running jobs continue, but their GPUs are not monitored":
             ["test_jobs_wait_after_a_driver_upgrade_until_the_module_is_reloaded"],
         "The GPU returns to service after a reset or a reboot": ["test_a_reboot_clears_what_a_reset_does"],
