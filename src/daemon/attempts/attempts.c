@@ -1,5 +1,5 @@
-/* The life cycle of an attempt: its job directory, its supervisor, its start and its end. */
-#include "daemon/daemon.h"
+/* An attempt's job directory: creates it, follows it, and passes requests to the supervisor. */
+#include "daemon/attempts/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,115 +14,19 @@
 #include "base/file.h"
 #include "base/killpoint.h"
 #include "base/log.h"
-#include "base/paths.h"
-#include "core/job/job_params.h"
-#include "core/job/start/start_retry.h"
-#include "daemon/attempts/attempts.h"
-#include "daemon/attempts/gpu_faults.h"
-#include "daemon/attempts/oom_rerun.h"
 #include "daemon/attempts/systemd_units.h"
-#include "daemon/attempts/recall_failure.h"
 #include "daemon/gpus/gpus.h"
-#include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/job_log.h"
-#include "daemon/jobs/jobs.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/jobs/stop.h"
 #include "host/jobdir/pytorch_hook.h"
 #include "daemon/gpus/fault_quarantine.h"
 #include "daemon/jobs/notes/notes.h"
 
-/* How long the end of an attempt may wait for a snapshot that shows its slices free. */
-#define CLEAR_WAIT_US (30 * CLOCK_SECOND)
-#define ATTACH_WAIT_US (30 * CLOCK_SECOND)
 /* How long a supervisor may take to acquire its lock before another one is started. */
 #define LAUNCH_WAIT_US (5 * CLOCK_SECOND)
 
 /* ---- starting ---- */
-
-static char *attach_path(const struct daemon *d, uint64_t job_id, uint32_t attempt)
-{
-    return text_fmt("%s/%" PRIu64 ".%u.sock", d->paths.attach, job_id, attempt);
-}
-
-/* Users must not fill the host's /run. A socket's path is short, and tmux splits it at colons. */
-static char *tmux_template(const struct daemon *d)
-{
-    bool own = d->private_root && strlen(d->paths.root) <= 32 && !strchr(d->paths.root, ':');
-    return own ? file_under(d->paths.root, PATH_RUN_DIR "/tmux-XXXXXX")
-               : text_dup("/tmp/divvy-tmux-XXXXXX");
-}
-
-/* Turns the spec of an array into that of one task. Returns its values, or NULL. */
-static json_t *apply_params(struct job_spec *s, uint32_t index)
-{
-    json_t *values = job_params_values(s->params, index);
-    AUTO(task_command) struct job_command submitted = s->command;
-    s->command = job_params_command(&submitted, values);
-    free((char *)s->params);
-    s->params = NULL;
-    return values;
-}
-
-static void replace_text(const char **text, const char *by)
-{
-    free((char *)*text);
-    *text = text_dup(by);
-}
-
-static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
-{
-    struct daemon *d = j->daemon;
-    int r = store_job_spec(d->store, j->id, &s->job, e);
-    auto_json json_t *values = s->job.params ? apply_params(&s->job, j->array_index) : NULL;
-    if (r == 0)
-        r = store_job_groups(d->store, j->id, &s->groups, &s->group_count, e);
-    if (r == 0)
-        r = output_names_fill(j, s, e);
-    if (r < 0)
-        return r;
-    s->job.request =
-        j->request; /* the stored spec is shared by the array's tasks and may have changed */
-    replace_text(&s->job.account, j->account);
-    replace_text(&s->job.qos, j->qos[0] ? j->qos : NULL);
-    s->job.mem_bytes = j->mem_bytes;
-    s->job.cpu_milli = j->cpu_milli;
-    recover_note_membership(j, &s->job);
-    s->job.limit_us = eligibility_time_limit(j, j->limit_us, clock_now().wall_us);
-    s->job.submit_wall_us = j->submit_wall_us;
-    s->job.request.mps = job_uses_mps(j);
-    s->job_id = j->id;
-    s->attempt = j->attempt->number;
-    s->uid = j->uid;
-    s->gid = j->gid;
-    s->user = text_dup(j->user);
-    s->first_line = text_dup(job_rerun_notice(j));
-    placement_copy(&j->attempt->place, &s->place);
-    s->kill_grace_us = j->attempt->kill_wait_us ? j->attempt->kill_wait_us : d->config.kill_wait_us;
-    s->attach_wait_us = ATTACH_WAIT_US;
-    s->may_wait = start_retry_applies(&j->facts, clock_now().wall_us);
-    s->root = text_dup(d->paths.root);
-    s->driver_root = text_dup(d->paths.driver_root);
-    s->cgroup_root = text_dup(systemd_units_cgroup_root(d));
-    s->attach_socket = attach_path(d, j->id, s->attempt);
-    /* A hook, or a batch script on an existing server, may rely on the user's own tmux. */
-    if (s->job.attached || (d->config.confine_containers && !(j->notify_flags & JOB_NOTIFY_ONLY)))
-        s->tmux_dir = tmux_template(d);
-    s->prolog = text_dup(d->config.prolog);
-    s->epilog = text_dup(d->config.epilog);
-    s->hook_limit_us = d->config.prolog_time_us;
-    s->pam = d->config.pam ? text_dup("divvy") : NULL;
-    s->remove_shm = !d->config.between.keep_shm && !d->private_root;
-    s->setuid = d->config.setuid && j->uid != 0; /* root would have all capabilities at once */
-    /* sendmail is setuid or setgid. A hook that an earlier release queued may have a GPU. */
-    s->new_privileges = j->notify_flags & JOB_NOTIFY_ONLY && !s->place.count;
-    r = bind_tasks(d, j, s, e);
-    for (size_t i = 0; i < s->task_count; i++)
-        job_params_add_env(&s->tasks[i].env, values);
-    if (r == 0)
-        container_bind(d, s);
-    return r;
-}
 
 static int on_dir(sd_event_source *s, const struct inotify_event *ev, void *user)
 {
@@ -162,7 +66,7 @@ static int launch(struct job *j, struct err *e)
     struct jobdir_spec spec = { .job_id = 0 };
     auto_free char *dir = jobdir_path(d->paths.jobs, j->id, j->attempt->number);
     KILLPOINT(LAUNCH);
-    int r = fill_spec(j, &spec, e);
+    int r = attempt_fill_spec(j, &spec, e);
     if (r == 0)
         r = jobdir_create(d->paths.jobs, &spec, e);
     if (r == -EEXIST && recover_corrupt_dir(d, j->id, spec.attempt))
@@ -185,133 +89,7 @@ static int launch(struct job *j, struct err *e)
     return r;
 }
 
-/* Requeues the job. Its directory is removed after the commit, or by the sweep at startup. */
-static void requeue(struct job *j, const struct reason *fault, bool is_retry)
-{
-    uint32_t number = j->attempt->number;
-    struct err e = ERR_INIT;
-    struct reason why = { .count = 0 };
-    j->retried += is_retry; /* saved with the reason */
-    reason_add(&why, &(struct reason_clause){ .code = REASON_RETRIED,
-                                              .count = is_retry ? j->retried : 0,
-                                              .max = is_retry ? j->retries : 0 });
-    bool has_fault = fault && fault->count;
-    if (has_fault)
-        reason_add(&why, &fault->clauses[0]);
-    else
-        reason_add_exit(&why, &j->attempt->exit, j->limit_us);
-    bool has_new_cause = is_retry || has_fault;
-    bool keeps_reason = j->attempt->requeue_requested && !has_new_cause;
-    if (!job_transition(j, JOB_EV_REQUEUE, keeps_reason ? NULL : &why))
-        return; /* a failed write reloads the state */
-    if (store_set_requeue(j->daemon->store, j->id, false, &e) < 0)
-        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
-    recall_delay_restart(j);
-    j->leftover = number;
-    job_defer_action(j);
-}
-
-/* Another placement replaces one that is gone, so every job waits for that. */
-static bool lacks_devices(const struct job *j, const struct err *why)
-{
-    if (recover_find_missing(j->daemon, &j->attempt->place))
-        return true;
-    return why->code == -ENODEV && start_retry_applies(&j->facts, clock_now().wall_us);
-}
-
-/* Divvy is being reinstalled, or its file system is away. Every pending job would fail in turn. */
-static bool lacks_supervisor(const struct job *j)
-{
-    return access(j->daemon->paths.supervisor, X_OK) < 0 &&
-           start_retry_applies(&j->facts, clock_now().wall_us);
-}
-
-static void fail_start(struct job *j, const struct err *why)
-{
-    struct job_exit *x = &j->attempt->exit;
-    struct now now = clock_now();
-    *x = (struct job_exit){ .kind = EXIT_NOT_STARTED,
-                            .value = 126,
-                            .ended_boot_us = now.boot_us,
-                            .ended_wall_us = now.wall_us };
-    (void)snprintf(x->text, sizeof x->text, "%.*s", (int)sizeof x->text - 1, why->text);
-    j->attempt->exit_seen_boot_us = now.boot_us;
-    j->verdict = JOB_FAILED;
-    if (lacks_devices(j, why) || lacks_supervisor(j))
-        start_retries_on_fault(j);
-    if (!j->attempt->later)
-        job_log(j, LOG_ERROR, "%s", why->text);
-    if (!job_transition(j, JOB_EV_EXITED, NULL))
-        return; /* a failed write reloads the state */
-    if (j->attempt->later)
-        start_retries_delay(j);
-    else if (j->attempt->requeue)
-        requeue(j, NULL, false);
-    else /* nothing ran, so there is nothing to clean up */
-        (void)job_transition(j, JOB_EV_CLEARED, NULL);
-}
-
-void attempt_start_failed(struct job *j, const struct err *why)
-{
-    auto_close int dir = -1;
-    int r = jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL);
-    if (j->state != JOB_STARTING || (r != -ENOENT && jobdir_state(dir, NULL) != JOBDIR_NEW))
-        return; /* the job directory is more reliable than the service manager */
-    fail_start(j, why);
-}
-
-/* ---- ending ---- */
-
-static void clear(struct job *j)
-{
-    struct reason fault = { .count = 0 };
-    if (j->attempt->later && j->attempt->requeue) {
-        recall_end_delays(j);
-        start_retries_delay(j);
-        return;
-    }
-    if (!auto_sizing_on_exit(j, &fault))
-        faults_classify_exit(j, &fault);
-    if (fault.count && fault.clauses[0].code == REASON_CROWDED_OUT) {
-        j->attempt->reported_gpu_oom = true;  /* whatever its output says */
-        (void)auto_sizing_on_exit(j, &fault); /* a->requeue has the result */
-    }
-    bool gets_whole_gpu = oom_rerun_on_exit(j, &fault);
-    recall_end_delays(j);
-    bool is_retry = !j->attempt->requeue && job_may_retry(j);
-    if (is_retry && !fault.count)
-        job_why(j, &fault);
-    if (is_retry || j->attempt->requeue)
-        requeue(j, &fault, is_retry);
-    else /* a failed write reloads the state */
-        (void)job_transition(j, JOB_EV_CLEARED, fault.count ? &fault : NULL);
-    if (gets_whole_gpu && j->state == JOB_PENDING) { /* the scheduler still has its share */
-        job_dequeue(j);
-        job_enqueue(j);
-    }
-}
-
-static void try_clear(struct job *j)
-{
-    struct attempt *a = j->attempt;
-    int64_t waited = clock_now().boot_us - a->exit_seen_boot_us;
-    if (j->state != JOB_ENDING || !a->exit_seen_boot_us || faults_exit_is_unexplained(j))
-        return;
-    bool superseded = recover_superseded(j);
-    if (!superseded &&
-        !gpus_placement_is_vacant(j->daemon, &a->place, j->id, a->exit_seen_boot_us) &&
-        waited <= CLEAR_WAIT_US)
-        driver_workers_refresh_since(gpus_driver_workers(j->daemon), a->exit_seen_boot_us);
-    else if (superseded || gpu_cleanup_poll(j, waited))
-        clear(j);
-}
-
-void attempts_release_ended(struct daemon *d)
-{
-    for (size_t i = jobs_active_count(d); i > 0; i--)
-        if (i <= jobs_active_count(d))
-            try_clear(jobs_active(d, i - 1));
-}
+/* ---- following the job directory ---- */
 
 /* Did divvyd itself stop the job, with this verdict? */
 static bool was_stopped(const struct job *j, enum job_state why, const struct job_exit *x)
@@ -345,7 +123,7 @@ static void take_exit(struct job *j, const struct job_exit *x, enum job_event ev
                job_write(j, JOB_ENDING, j->verdict, why, now, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     }
-    try_clear(j);
+    attempt_try_clear(j);
 }
 
 /* The limits that are enforced for every task. */
@@ -538,7 +316,7 @@ static void give_up_start(struct job *j, int dir, const struct placement_item *g
         return; /* a supervisor holds the lock and will report the exit */
     allocation_add_text(&where, &gone->part);
     (void)err_set(&e, -ENODEV, "%s was gone before it started", where.buf);
-    fail_start(j, &e);
+    attempt_fail_start(j, &e);
 }
 
 static void relaunch(struct job *j, int dir)
@@ -580,7 +358,7 @@ void attempt_reconcile(struct job *j)
     if (!a || !placed || a->launch || commit_stalled_us(j->daemon))
         return;
     if (a->exit_seen_boot_us) {
-        try_clear(j);
+        attempt_try_clear(j);
         return;
     }
     int r = jobdir_open(j->daemon->paths.jobs, j->id, a->number, &dir, &e);
@@ -651,7 +429,7 @@ static void write_limit(struct job *j)
 /* The directory goes last: it shows the next divvyd that cleanup is unfinished. */
 int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, struct err *e)
 {
-    auto_free char *attach = attach_path(d, job_id, attempt);
+    auto_free char *attach = attempt_attach_path(d, job_id, attempt);
     (void)unlink(attach); /* left only by a supervisor that was killed */
     auto_free char *containers = container_dir_path(d, job_id, attempt);
     (void)file_remove_tree(AT_FDCWD, containers, NULL); /* likewise */
@@ -704,7 +482,7 @@ void attempt_run_actions(struct job *j)
         a->launch = false;
         int r = launch(j, &e);
         if (r < 0 && !disk_is_full_error(r)) { /* then attempt_reconcile tries again */
-            fail_start(j, &e);
+            attempt_fail_start(j, &e);
             return;
         }
     }

@@ -1,12 +1,12 @@
 /*
  * attempts.h - execution of jobs: job directories, supervisors, monitoring and cleanup.
  *
- * An attempt is one run of a job. attempts.c starts and ends attempts, and
- * recover_inconsistent_state.c handles unexpected state found after a restart. The other files, by
- * phase:
+ * An attempt is one run of a job. attempts.c starts and follows attempts, attempt_end.c closes them,
+ * and recover_inconsistent_state.c handles unexpected state found after a restart. The other files,
+ * by phase:
  *
- *     before   gpu_binding.c, cgroup_limits.c and container_and_cdi.c fill in the job directory;
- *              launcher_client.h or systemd_units.h starts the supervisor
+ *     before   attempt_spec.c, gpu_binding.c, cgroup_limits.c and container_and_cdi.c fill in the
+ *              job directory; launcher_client.h or systemd_units.h starts the supervisor
  *     during   process_owners.c, gpu_usage_samples.c and idle_accounting.c track GPU usage;
  *              output_names.c names the output files
  *              output_notice.c writes notices to the job's output
@@ -34,7 +34,7 @@ struct orphan_attempt {
     uint32_t attempt;
 };
 
-/* ---- attempts.c ---- */
+/* ---- attempts.c, attempt_end.c ---- */
 
 /* Reads the job directory and advances the job's state to match it. */
 void attempt_reconcile(struct job *j);

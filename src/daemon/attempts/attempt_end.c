@@ -1,0 +1,145 @@
+/* Closes an attempt whose processes are gone: the job ends, or returns to the queue. */
+#include "daemon/attempts/internal.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/log.h"
+#include "core/job/start/start_retry.h"
+#include "daemon/attempts/gpu_faults.h"
+#include "daemon/attempts/oom_rerun.h"
+#include "daemon/attempts/recall_failure.h"
+#include "daemon/gpus/gpus.h"
+#include "daemon/jobs/auto_sizing.h"
+#include "daemon/jobs/job_log.h"
+#include "daemon/jobs/start_retries.h"
+
+/* How long the end of an attempt may wait for a snapshot that shows its slices free. */
+#define CLEAR_WAIT_US (30 * CLOCK_SECOND)
+
+/* Requeues the job. Its directory is removed after the commit, or by the sweep at startup. */
+static void requeue(struct job *j, const struct reason *fault, bool is_retry)
+{
+    uint32_t number = j->attempt->number;
+    struct err e = ERR_INIT;
+    struct reason why = { .count = 0 };
+    j->retried += is_retry; /* saved with the reason */
+    reason_add(&why, &(struct reason_clause){ .code = REASON_RETRIED,
+                                              .count = is_retry ? j->retried : 0,
+                                              .max = is_retry ? j->retries : 0 });
+    bool has_fault = fault && fault->count;
+    if (has_fault)
+        reason_add(&why, &fault->clauses[0]);
+    else
+        reason_add_exit(&why, &j->attempt->exit, j->limit_us);
+    bool has_new_cause = is_retry || has_fault;
+    bool keeps_reason = j->attempt->requeue_requested && !has_new_cause;
+    if (!job_transition(j, JOB_EV_REQUEUE, keeps_reason ? NULL : &why))
+        return; /* a failed write reloads the state */
+    if (store_set_requeue(j->daemon->store, j->id, false, &e) < 0)
+        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+    recall_delay_restart(j);
+    j->leftover = number;
+    job_defer_action(j);
+}
+
+/* Another placement replaces one that is gone, so every job waits for that. */
+static bool lacks_devices(const struct job *j, const struct err *why)
+{
+    if (recover_find_missing(j->daemon, &j->attempt->place))
+        return true;
+    return why->code == -ENODEV && start_retry_applies(&j->facts, clock_now().wall_us);
+}
+
+/* Divvy is being reinstalled, or its file system is away. Every pending job would fail in turn. */
+static bool lacks_supervisor(const struct job *j)
+{
+    return access(j->daemon->paths.supervisor, X_OK) < 0 &&
+           start_retry_applies(&j->facts, clock_now().wall_us);
+}
+
+void attempt_fail_start(struct job *j, const struct err *why)
+{
+    struct job_exit *x = &j->attempt->exit;
+    struct now now = clock_now();
+    *x = (struct job_exit){ .kind = EXIT_NOT_STARTED,
+                            .value = 126,
+                            .ended_boot_us = now.boot_us,
+                            .ended_wall_us = now.wall_us };
+    (void)snprintf(x->text, sizeof x->text, "%.*s", (int)sizeof x->text - 1, why->text);
+    j->attempt->exit_seen_boot_us = now.boot_us;
+    j->verdict = JOB_FAILED;
+    if (lacks_devices(j, why) || lacks_supervisor(j))
+        start_retries_on_fault(j);
+    if (!j->attempt->later)
+        job_log(j, LOG_ERROR, "%s", why->text);
+    if (!job_transition(j, JOB_EV_EXITED, NULL))
+        return; /* a failed write reloads the state */
+    if (j->attempt->later)
+        start_retries_delay(j);
+    else if (j->attempt->requeue)
+        requeue(j, NULL, false);
+    else /* nothing ran, so there is nothing to clean up */
+        (void)job_transition(j, JOB_EV_CLEARED, NULL);
+}
+
+void attempt_start_failed(struct job *j, const struct err *why)
+{
+    auto_close int dir = -1;
+    int r = jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL);
+    if (j->state != JOB_STARTING || (r != -ENOENT && jobdir_state(dir, NULL) != JOBDIR_NEW))
+        return; /* the job directory is more reliable than the service manager */
+    attempt_fail_start(j, why);
+}
+
+static void clear(struct job *j)
+{
+    struct reason fault = { .count = 0 };
+    if (j->attempt->later && j->attempt->requeue) {
+        recall_end_delays(j);
+        start_retries_delay(j);
+        return;
+    }
+    if (!auto_sizing_on_exit(j, &fault))
+        faults_classify_exit(j, &fault);
+    if (fault.count && fault.clauses[0].code == REASON_CROWDED_OUT) {
+        j->attempt->reported_gpu_oom = true;  /* whatever its output says */
+        (void)auto_sizing_on_exit(j, &fault); /* a->requeue has the result */
+    }
+    bool gets_whole_gpu = oom_rerun_on_exit(j, &fault);
+    recall_end_delays(j);
+    bool is_retry = !j->attempt->requeue && job_may_retry(j);
+    if (is_retry && !fault.count)
+        job_why(j, &fault);
+    if (is_retry || j->attempt->requeue)
+        requeue(j, &fault, is_retry);
+    else /* a failed write reloads the state */
+        (void)job_transition(j, JOB_EV_CLEARED, fault.count ? &fault : NULL);
+    if (gets_whole_gpu && j->state == JOB_PENDING) { /* the scheduler still has its share */
+        job_dequeue(j);
+        job_enqueue(j);
+    }
+}
+
+void attempt_try_clear(struct job *j)
+{
+    struct attempt *a = j->attempt;
+    int64_t waited = clock_now().boot_us - a->exit_seen_boot_us;
+    if (j->state != JOB_ENDING || !a->exit_seen_boot_us || faults_exit_is_unexplained(j))
+        return;
+    bool superseded = recover_superseded(j);
+    if (!superseded &&
+        !gpus_placement_is_vacant(j->daemon, &a->place, j->id, a->exit_seen_boot_us) &&
+        waited <= CLEAR_WAIT_US)
+        driver_workers_refresh_since(gpus_driver_workers(j->daemon), a->exit_seen_boot_us);
+    else if (superseded || gpu_cleanup_poll(j, waited))
+        clear(j);
+}
+
+void attempts_release_ended(struct daemon *d)
+{
+    for (size_t i = jobs_active_count(d); i > 0; i--)
+        if (i <= jobs_active_count(d))
+            attempt_try_clear(jobs_active(d, i - 1));
+}
