@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "daemon/housekeeping/clock_sanity.h"
 #include "base/parse/json_fields.h"
+#include "daemon/jobs/dependency_counts.h"
 #include "daemon/store/history/idle_waiting.h"
 #include "daemon/store/history/load_history.h"
 #include "daemon/store/history/unmanaged_sessions.h"
@@ -76,6 +77,8 @@ void retention_poll(struct daemon *d)
     struct now before = { .boot_us = now.boot_us - d->config.retention_us,
                           .wall_us = now.wall_us - d->config.retention_us };
     int n = store_prune(d->store, before, PRUNE_ROWS, &e);
+    if (n > 0)
+        dependency_counts_forget_all(d);
     int32_t day = day_of(now.wall_us - d->config.usage_retention_us);
     int old = n < 0 ? n : store_prune_ledger(d->store, day, PRUNE_ROWS, &e);
     if (old >= 0 && old < PRUNE_ROWS)

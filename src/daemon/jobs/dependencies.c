@@ -4,53 +4,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "base/macros.h"
 #include "daemon/jobs/internal.h"
-
-static bool awaits_dependency(const struct daemon *d, uint64_t id)
-{
-    const struct job *j = jobs_find(d, id);
-    return j && j->waits && j->waits->depend.count;
-}
-
-static int count_with_reruns(struct daemon *d, const struct depend *item, bool only_independent,
-                             struct depend_counts *ret, struct err *e)
-{
-    AUTO(job_runs) struct job_runs runs = { .items = NULL };
-    int r = store_depend_counts(d->store, item, ret, e);
-    if (r < 0 || !ret->not_ok)
-        return r;
-    r = store_latest_of_failed(d->store, item, &runs, e);
-    for (size_t i = 0; i < runs.count; i++) {
-        const struct job_run *run = &runs.items[i];
-        ret->not_ok -= !job_run_failed(run);
-        if (job_state_ended(run->state))
-            continue;
-        if (only_independent && awaits_dependency(d, run->id))
-            continue;
-        ret->live++;
-        ret->reruns++;
-        ret->last_live = MAX_OF(ret->last_live, run->id);
-    }
-    return r;
-}
-
-int dependency_count_latest(struct daemon *d, const struct depend *item, struct depend_counts *ret,
-                            struct err *e)
-{
-    return count_with_reruns(d, item, false, ret, e);
-}
-
-int dependency_count(struct daemon *d, const struct depend *item, struct depend_counts *ret,
-                     struct err *e)
-{
-    if (depend_needs_success(item->kind))
-        return dependency_count_latest(d, item, ret, e);
-    /* A rerun with a dependency may be the waiting job itself, or may wait for that job. */
-    if (item->kind == DEPEND_AFTERANY)
-        return count_with_reruns(d, item, true, ret, e);
-    return store_depend_counts(d->store, item, ret, e);
-}
 
 /* Returns false if the database has no job that `item` names. */
 static bool judge_item(struct daemon *d, const struct depend *item, struct dependency_verdict *ret)

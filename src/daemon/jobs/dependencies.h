@@ -11,14 +11,8 @@
 #ifndef DIVVY_DAEMON_JOBS_DEPENDENCIES_H
 #define DIVVY_DAEMON_JOBS_DEPENDENCIES_H
 
-#include "daemon/jobs/jobs.h"
+#include "daemon/jobs/dependency_counts.h"
 
-/* Like store_depend_counts, with each job that was rerun replaced by its latest run. */
-int dependency_count_latest(struct daemon *d, const struct depend *item, struct depend_counts *ret,
-                            struct err *e);
-/* The counts by which `item` is judged. Not for `singleton`. */
-int dependency_count(struct daemon *d, const struct depend *item, struct depend_counts *ret,
-                     struct err *e);
 /* "afterok:41 can never be met: ...". The caller frees it. */
 char *dependency_never_text(const struct depend *item);
 

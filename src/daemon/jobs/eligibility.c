@@ -28,6 +28,7 @@ void eligibility_done(struct daemon *d)
         waits_free(w);
     map_done(&d->jobs->waits);
     map_done(&d->jobs->awaited);
+    dependency_counts_forget_all(d);
     free(take_ptr(d->jobs->stale));
     d->jobs->stale_count = d->jobs->stale_alloc = 0;
     d->jobs->next_wall_us = INT64_MAX;
@@ -171,6 +172,8 @@ void eligibility_add_job(struct job *j, uint64_t array_id)
 {
     struct daemon *d = j->daemon;
     j->waits = map_get(&d->jobs->waits, array_id ? array_id : j->id);
+    if (!array_id || array_id == j->id) /* an array is stored as a whole */
+        dependency_counts_forget(d, j->id);
     eligibility_schedule_times(j);
     corresponding_add_job(j);
     if (j->waits) {

@@ -162,6 +162,7 @@ static void check_dependencies(struct daemon *d, struct eligibility *w)
     w->depend = left;
     if (!changed)
         return;
+    dependency_counts_forget(d, w->id);
     AUTO(text) struct text words = TEXT_INIT;
     depend_list_add_text(&words, &w->depend);
     if (store_set_unmet_dependency(d->store, w->id, words.buf, &e) < 0)

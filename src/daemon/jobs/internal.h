@@ -35,10 +35,11 @@ struct readmission {
 
 struct jobs {
     struct job_storage storage;
-    struct map all;     /* id -> struct job */
-    struct map waits;   /* id of a job or of an array's first task -> struct eligibility */
-    struct map awaited; /* set of the live jobs and arrays that a dependency has named */
-    uint64_t *stale;    /* keys of `waits` that must be re-evaluated */
+    struct map all;         /* id -> struct job */
+    struct map waits;       /* id of a job or of an array's first task -> struct eligibility */
+    struct map awaited;     /* set of the live jobs and arrays that a dependency has named */
+    struct map kept_counts; /* see dependency_counts.c */
+    uint64_t *stale;        /* keys of `waits` that must be re-evaluated */
     size_t stale_count, stale_alloc;
     int64_t next_wall_us;       /* the next begin or deadline; INT64_MAX: none */
     uint64_t ended[JOB_STATES]; /* since the start */

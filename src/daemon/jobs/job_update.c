@@ -11,6 +11,7 @@
 #include "core/sched/extension/time_extension.h"
 #include "core/sched/order/next_job.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/dependency_counts.h"
 #include "daemon/jobs/readmission.h"
 #include "daemon/users/users.h"
 
@@ -226,6 +227,7 @@ int eligibility_change(struct job *j, const struct job_spec *s, struct err *e)
     free(w->never);
     w->never = NULL;
     w->keep_invalid = s->keep_invalid;
+    dependency_counts_forget(d, w->id);
     corresponding_reset(d, w);
     eligibility_invalidate(d, w);
     return 0;

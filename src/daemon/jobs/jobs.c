@@ -11,6 +11,7 @@
 #include "core/sched/spare/spare_demand.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/auto_sizing.h"
+#include "daemon/jobs/dependency_counts.h"
 #include "daemon/jobs/readmission.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/reconfig/reconfig.h"
@@ -526,6 +527,7 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
     job_counts_remove(j);
     j->state = to;
     job_counts_add(j);
+    dependency_counts_forget(d, j->id);
     bool withdrawn = ev == JOB_EV_REQUEUE && j->retry_delayed; /* nothing ran */
     if (!withdrawn) {
         job_log_transition(j, ev);

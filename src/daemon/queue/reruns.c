@@ -241,19 +241,6 @@ int rerun_keep_dependency(struct daemon *d, struct job_spec *s, struct text *not
 
 /* ---- its dependents ---- */
 
-/* The first submission in the chain of copies that led to job or array `id`. */
-static uint64_t origin_of(struct daemon *d, uint64_t id)
-{
-    struct job_run run = { .id = 0 };
-    while (store_read_run(d->store, id, &run, NULL) == 0) {
-        id = run.array_id ? run.array_id : run.id;
-        if (!run.copy_of || run.copy_of >= id)
-            break;
-        id = run.copy_of;
-    }
-    return id;
-}
-
 /* A job or array with cancelled jobs and a dependency. */
 struct candidate {
     uint64_t id;
@@ -263,7 +250,7 @@ struct candidate {
 struct search {
     struct daemon *daemon;
     json_t *move;       /* to a new snapshot, or NULL */
-    struct map origins; /* set of the origin_of what has been rerun */
+    struct map origins; /* set of the dependency_origin of what has been rerun */
     struct candidate *items;
     size_t count, alloc;
 };
@@ -278,7 +265,7 @@ static void search_done(struct search *s)
 
 static void add_origin(struct search *s, uint64_t id)
 {
-    map_put(&s->origins, origin_of(s->daemon, id), s); /* only its presence matters */
+    map_put(&s->origins, dependency_origin(s->daemon, id), s); /* only its presence matters */
 }
 
 static int add_candidate(const struct dependency_row *row, void *search)
@@ -303,7 +290,7 @@ static bool names_rerun(const struct search *s, const struct depend_list *l)
 {
     for (size_t i = 0; i < l->count; i++)
         if (depend_needs_success(l->items[i].kind) &&
-            map_get(&s->origins, origin_of(s->daemon, l->items[i].id)))
+            map_get(&s->origins, dependency_origin(s->daemon, l->items[i].id)))
             return true;
     return false;
 }
@@ -333,7 +320,7 @@ static struct job_runs restorable_jobs(const struct search *s, const struct cand
 static bool first_ran_in(struct daemon *d, uint64_t id, const char *directory)
 {
     AUTO(job_spec) struct job_spec first = { .name = NULL };
-    if (store_job_spec(d->store, origin_of(d, id), &first, NULL) != 0)
+    if (store_job_spec(d->store, dependency_origin(d, id), &first, NULL) != 0)
         return false;
     return text_same(first.freeze, directory) || text_starts(first.cwd, directory);
 }

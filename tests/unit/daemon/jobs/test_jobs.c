@@ -9,6 +9,7 @@
 #include "lib/around_jobs.h"
 #include "lib/store_dir.h"
 #include "daemon/jobs/stop.h"
+#include "daemon/store/db.h"
 
 static struct daemon d;
 
@@ -234,6 +235,76 @@ static void an_attempt_lost_in_a_reboot_is_not_charged(void **state)
     assert_true(left_us > -1000 && left_us < 1000); /* the two clocks are not read atomically */
 }
 
+/* Cancels the unfinished tasks of array `id`, and queues a copy of it. */
+static uint64_t cancel_and_resubmit(uint64_t id, uint64_t first_id, const char *array)
+{
+    AUTO(job_spec) struct job_spec spec = { 0 };
+    struct job_submitter who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
+    uint64_t copy = 0;
+    for (struct job *j; (j = jobs_find(&d, id)); id++)
+        if (j->array_id)
+            assert_true(job_cancel(j, STOP_CANCEL, "alice", &err));
+    fill_spec(&spec, "train");
+    spec.request = (struct request){ .kind = REQUEST_NOTHING };
+    spec.array = text_dup(array);
+    spec.copy_of = first_id;
+    ok(store_add_job(d.store, &who, &spec, clock_now(), &copy, &err));
+    ok(store_link_reruns(d.store, copy, &spec, &err));
+    return copy;
+}
+
+static int count_step(void *steps)
+{
+    ++*(uint64_t *)steps;
+    return 0;
+}
+
+/* The work of SQLite to check so many submissions, and to evaluate all that are loaded. */
+static uint64_t steps_for(size_t count, const char *dependency)
+{
+    uint64_t steps = 0;
+    for (size_t i = 0; i < count; i++)
+        (void)submit(NULL, dependency, false);
+    jobs_done(&d);
+    ok(jobs_load(&d, &err));
+    sqlite3_progress_handler(d.store->db, 1, count_step, &steps);
+    for (size_t i = 0; i < count; i++)
+        ok(eligibility_check(&d, &(struct job_spec){ .dependency = dependency }, &err));
+    eligibility_tick(&d);
+    sqlite3_progress_handler(d.store->db, 0, NULL, NULL);
+    assert_false(eligibility_is_stale(&d));
+    return steps;
+}
+
+static void many_dependents_of_a_resubmitted_sweep_cost_little_more_than_one(void **state)
+{
+    (void)state;
+    uint64_t sweep = submit("1-500", NULL, false);
+    begin();
+    (void)cancel_and_resubmit(sweep, sweep, "1-500");
+    uint64_t one = steps_for(1, "afterany:1,afterok:1");
+    assert_true(steps_for(200, "afterany:1,afterok:1") < 2 * one);
+}
+
+static void dependents_follow_each_change_of_a_sweep_and_its_reruns(void **state)
+{
+    (void)state;
+    const struct job_spec on_success = { .dependency = "afterok:1" };
+    uint64_t sweep = submit("1-2", NULL, false);
+    begin();
+    ok(eligibility_check(&d, &on_success, &err));
+    assert_true(job_cancel(job(sweep), STOP_CANCEL, "alice", &err));
+    assert_int_equal(eligibility_check(&d, &on_success, &err), -EINVAL);
+    uint64_t rerun = cancel_and_resubmit(sweep + 1, sweep, "1-2");
+    uint64_t report = submit(NULL, "afterok:1", false);
+    jobs_done(&d);
+    begin();
+    end(start(rerun), JOB_COMPLETED);
+    assert_int_equal(waits(report), REASON_DEPENDENCY);
+    end(start(rerun + 1), JOB_COMPLETED);
+    assert_int_equal(waits(report), REASON_NONE);
+}
+
 static void cancelling_overrides_a_requeue(void **state)
 {
     (void)state;
@@ -281,6 +352,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         STORY(a_job_becomes_eligible_when_its_dependency_completes),
         STORY(an_unsatisfiable_dependency_cancels_unless_kept),
+        STORY(many_dependents_of_a_resubmitted_sweep_cost_little_more_than_one),
+        STORY(dependents_follow_each_change_of_a_sweep_and_its_reruns),
         STORY(an_array_limit_bounds_the_eligible_tasks),
         STORY(the_account_is_charged_for_the_gpu_fraction),
         STORY(time_lost_to_a_fault_is_not_charged),
