@@ -22,26 +22,26 @@ class Sweep(Job):
                          "--on-sweep-end", f"echo $DIVVY_SWEEP_ID $DIVVY_SWEEP_FAILED/$DIVVY_SWEEP_JOBS >>{self.report}",
                          memory="{memory}", load="{load}", runs=len(GRID))
 
-    def reports_its_end(self, tasks: list[dict]) -> bool:
+    def reports_its_end(self, tasks: list[dict], earlier_reports: int = 0) -> bool:
         """Checks the values and the end command of tasks that have ended. False if a fault has hit that command."""
         site, values = self.site, {task["id"]: GRID[task["array"]["index"]] for task in tasks}
         for run in site.ledger.runs(self.name):
             if run.job in values and run.devices:
                 memory, load = values[run.job]
                 assert run.events["params"] == [memory, memory, load], f"a task of {self} has wrong values: {run}"
-        first = min(values)
+        first = self.id
 
         def ended_commands() -> list[dict]:
             jobs = site.get(f"/v1/jobs?state=all&user={self.user}&after={first}")["jobs"]
             found = [job for job in jobs if job["name"] == f"end-of-sweep-{first}"]
-            return found if all(job["state"] in harness.ENDED for job in found) else []
+            return found[earlier_reports:] if all(job["state"] in harness.ENDED for job in found) else []
         commands = site.wait(ended_commands, f"the end command of {self} runs", every=0.3)
         assert len(commands) == 1, f"{self} has several end commands: {commands}"
         if site.killed_supervisors[commands[0]["id"]]:
             return False
-        expected = f"{first} {sum(task['state'] != 'completed' for task in tasks)}/{len(tasks)}"
+        expected = f"{first} {sum(task['state'] != 'completed' for task in tasks)}/{len(GRID)}"
         lines = self.report.read_text().splitlines() if self.report.exists() else []
-        assert [line for line in lines if line.startswith(f"{first} ")] == [expected], f"{lines} lacks {expected}: {commands}"
+        assert lines[-1:] == [expected] and len(lines) <= earlier_reports + 1, f"{lines} lacks {expected}: {commands}"
         return True
 
 
@@ -75,7 +75,7 @@ def managed_sweep(site: Deployment, dice: Random) -> bool:
     sweep.wait()
     assert sorted(task["array"]["index"] for task in copies()) == failed, f"{failed} failed, and these ran again: {copies()}"
     assert cancelled() == [index], f"{sweep} lost the tasks {cancelled()}"
-    return sweep.reports_its_end(copies()) and reported
+    return sweep.reports_its_end(copies(), earlier_reports=1) and reported
 
 
 def run_held_task(site: Deployment, dice: Random, job: Job, index: int) -> None:

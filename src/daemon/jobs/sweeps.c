@@ -20,7 +20,6 @@ struct sweep {
     size_t live;
     int64_t open_until_boot_us;
     uint64_t origin; /* the sweep whose tasks it reruns; otherwise its own ID */
-    bool joined;     /* another part of that sweep has ended, and left the report to this one */
 };
 
 static void *entry_of(struct map *m, uint64_t key, size_t size)
@@ -98,16 +97,12 @@ void sweeps_set_open(struct daemon *d, uint64_t batch_id, bool open)
         sweep->open_until_boot_us = open ? clock_now().boot_us + OPEN_US : 0;
 }
 
-/* Returns false if no other part of the sweep is unfinished. */
-static bool pass_report(const struct map *sweeps, uint64_t origin)
+static bool has_unfinished_part(const struct map *sweeps, uint64_t origin)
 {
-    struct sweep *other;
-    for (size_t i = 0; (other = map_next(sweeps, &i));) {
-        if (other->origin == origin) {
-            other->joined = true;
+    const struct sweep *other;
+    for (size_t i = 0; (other = map_next(sweeps, &i));)
+        if (other->origin == origin)
             return true;
-        }
-    }
     return false;
 }
 
@@ -119,9 +114,10 @@ uint64_t sweeps_end_job(const struct job *j)
     if (!(j->notify_flags & JOB_NOTIFY_SWEEP) || !sweep || --sweep->live)
         return 0;
     auto_free struct sweep *ended = map_remove(sweeps, id);
-    if (clock_now().boot_us <= ended->open_until_boot_us || pass_report(sweeps, ended->origin))
+    if (clock_now().boot_us <= ended->open_until_boot_us ||
+        has_unfinished_part(sweeps, ended->origin))
         return 0;
-    return ended->joined ? ended->origin : id;
+    return ended->origin;
 }
 
 static bool wants_hook_slot(const struct job *j)

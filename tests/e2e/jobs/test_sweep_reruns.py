@@ -172,3 +172,24 @@ def test_a_held_sweep_is_reported_and_one_command_resumes_it(divvy, box, batch):
         wait.wait()
     until(lambda: (box.folder / "ends").exists() and not divvy.json("queue")["jobs"], "the end command has run")
     assert (box.folder / "ends").read_text() == "1 0/3\n"
+
+
+def test_the_report_covers_the_whole_sweep_after_a_restart_and_after_a_later_rerun(divvy, box):
+    def reports(count):
+        until(lambda: not divvy.json("queue")["jobs"], "the end command has run")
+        return (box.folder / "ends").read_text().splitlines()[count - 1:]
+    report = "echo $DIVVY_SWEEP_ID $DIVVY_SWEEP_FAILED/$DIVVY_SWEEP_JOBS >> ends"
+    divvy.submit("--hold", "--param", "file=first,second,.,.", "--on-sweep-end", report, "--", "test", "-e", "{file}")
+    divvy.run("release", "1_0")
+    divvy.wait(1)
+    rerun = divvy.submit("--again", 1, *RESUME, *LATER)
+    divvy.run("release", "1_[1-3]")
+    divvy.run("wait", "1_[1-3]", check=False)
+    divvy.kill()
+    divvy.start()
+    (box.folder / "first").touch()
+    divvy.run("change", rerun, "--begin", "now")
+    assert reports(1) == ["1 1/4"]
+    (box.folder / "second").touch()
+    divvy.submit("--again", 1, *RESUME)
+    assert reports(2) == ["1 0/4"]

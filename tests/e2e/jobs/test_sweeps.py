@@ -131,7 +131,7 @@ def test_the_failures_of_a_batch_file_are_rerun_as_a_new_sweep(divvy, box):
     (box.folder / "ran").rename(box.folder / "fixed")
     again = divvy.json("submit", "--again", 1, "--failed", "--time", "7m", "--wait")["ids"]
     assert lines_when_idle(divvy, box.folder / "ran") == ["2", "4", "6", "8"]
-    assert lines_when_idle(divvy, box.folder / "ends") == ["1 4/7", f"{again[0]} 0/4"]
+    assert lines_when_idle(divvy, box.folder / "ends") == ["1 0/7", "1 4/7"]
     array = divvy.show(again[1])
     assert (array["array"]["all"], array["limit_us"]) == ("1,3%2", 420_000_000)
     assert "has failed" in refusal(divvy, "submit", "--again", again[0], "--failed")

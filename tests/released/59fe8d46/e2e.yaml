@@ -5,3 +5,8 @@
   replace:
     - [test_gpu_environment, '"h100-80gb-sxm:2", config="bind: auto\nisolation: none\n")', '"h100-80gb-sxm:2", mode="whole", config="bind: auto\nisolation: none\n")']
     - [test_gpu_environment, '    assert visible(divvy, "--gpu-mem", "8G", "--bind"', '    divvy.run("mode", "gpu1", "auto"); assert visible(divvy, "--gpu-mem", "8G", "--bind"']
+
+- class: corrected
+  cause: The end command of a rerun counted only the rerun, so it could report no failure for a sweep that had some.
+  replace:
+    - [test_sweeps, '["1 4/7", f"{again[0]} 0/4"]', '["1 0/7", "1 4/7"]']
