@@ -49,7 +49,7 @@ void attempt_start_failed(struct job *j, const struct err *why);
 /* After a snapshot: releases the allocations of ended attempts whose GPUs are vacant. */
 void attempts_release_ended(struct daemon *d);
 
-/* ---- recover_inconsistent_state.c ---- */
+/* ---- recover_inconsistent_state.c, lost_placements.c ---- */
 
 /* Returns an item of the placement whose GPU or slice no longer exists, or NULL. */
 const struct placement_item *recover_find_missing(const struct daemon *d,
