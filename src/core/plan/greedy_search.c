@@ -1,7 +1,6 @@
 /* Greedy choice of the best allocation for each task of a request. */
 #include "core/plan/greedy_search.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,10 +11,6 @@
 #include "core/gpu/gpu_model_match.h"
 #include "core/plan/topology.h"
 #include "core/plan/same_gpu_type.h"
-
-#define LATER_NOW 5u
-#define LATER_SCALE 16u
-#define LATER_MAX (UINT32_C(1) << 30)
 
 enum way { WAY_REUSE = 0, WAY_COMPLETE, WAY_CREATE, WAY_DESTROY, WAY_TURN };
 
@@ -34,10 +29,8 @@ struct choice {
     uint32_t fit;
     enum way way;
     uint32_t destroyed;
-    uint32_t worth;     /* drop in occupancy_score; 0 when comparing within one GPU */
-    uint32_t later;     /* see lost_later; computed only to break ties */
-    uint32_t lost;      /* drop in occupancy_free_placements; 0 when comparing GPUs */
-    uint32_t lost_idle; /* the same with idle instances counted as occupied */
+    uint32_t worth; /* drop in occupancy_score; 0 when comparing within one GPU */
+    uint32_t lost;  /* drop in occupancy_free_placements; 0 when comparing GPUs */
     uint32_t ordinal;
     uint32_t start;
 };
@@ -51,12 +44,10 @@ static bool better(const struct choice *a, const struct choice *b)
 {
     if (a->recalls != b->recalls)
         return b->recalls;
-    const uint32_t ka[] = { a->dominant,  a->gpu_mib, a->fit,   a->way,
-                            a->destroyed, a->worth,   a->later, a->lost,
-                            a->lost_idle, a->ordinal, a->start };
-    const uint32_t kb[] = { b->dominant,  b->gpu_mib, b->fit,   b->way,
-                            b->destroyed, b->worth,   b->later, b->lost,
-                            b->lost_idle, b->ordinal, b->start };
+    const uint32_t ka[] = { a->dominant, a->gpu_mib, a->fit,     a->way,  a->destroyed,
+                            a->worth,    a->lost,    a->ordinal, a->start };
+    const uint32_t kb[] = { b->dominant, b->gpu_mib, b->fit,     b->way,  b->destroyed,
+                            b->worth,    b->lost,    b->ordinal, b->start };
     for (size_t i = 0; i < ARRAY_LEN(ka); i++)
         if (ka[i] != kb[i])
             return ka[i] < kb[i];
@@ -214,23 +205,17 @@ static void offer_new(struct choice *best, struct choice base)
     const struct profile *p = base.profile;
     if (c->reconfig_paused || (!c->mig && !c->may_switch_mig))
         return;
-    bool idle = memcmp(&c->all, &c->busy, sizeof c->all) != 0;
-    uint32_t room = 0, room_all = 0; /* computed when they are first needed */
+    uint32_t room = 0; /* computed when it is first needed */
     for (uint32_t k = 0; k < p->start_count; k++) {
         base.start = p->starts[k];
         if (!occupancy_fits(&c->busy, c->gpu_model, p, base.start) ||
             !fewest_to_destroy(&base, base.start, &base.destroy))
             continue;
-        if (!room) {
+        if (!room)
             room = room_now(c);
-            room_all = idle ? occupancy_free_placements(&c->all, c->gpu_model) : room;
-        }
-        struct occupancy o = without(c, base.destroy);
         base.destroyed = (uint32_t)__builtin_popcount(base.destroy);
         base.way = !c->mig ? WAY_TURN : base.destroy ? WAY_DESTROY : WAY_CREATE;
         base.lost = room - room_left(c, &c->busy, p, base.start);
-        base.lost_idle = GPU_MODEL_PROFILES_MAX * GPU_MODEL_UNITS_MAX +
-                         (idle ? room_all - room_left(c, &o, p, base.start) : base.lost);
         offer(best, &base);
     }
 }
@@ -284,77 +269,6 @@ static uint32_t score_lost(const struct choice *c)
 }
 
 /*
- * Averages the score of `o` now and after each busy instance ends. `o` may include the candidate
- * `more`.
- */
-static uint32_t score_later(const struct search_gpu *c, const struct occupancy *o,
-                            const struct choice *more)
-{
-    uint32_t sum = LATER_NOW * occupancy_score(o, c->gpu_model);
-    uint32_t n = LATER_NOW;
-    for (size_t i = 0; i < c->piece_count; i++) {
-        const struct search_instance *p = &c->instances[i];
-        if (!p->profile || p->pinned ||
-            (p->state != SEARCH_INSTANCE_BUSY && p->state != SEARCH_INSTANCE_ASSIGNED))
-            continue;
-        struct occupancy left = *o;
-        occupancy_remove(&left, c->gpu_model, p->profile, p->start);
-        sum += occupancy_score(&left, c->gpu_model);
-        n++;
-    }
-    if (more) {
-        sum += occupancy_score(&c->busy, c->gpu_model);
-        n++;
-    }
-    return LATER_SCALE * sum / n;
-}
-
-/*
- * Returns the GPU's average score loss over the present (weighted five times) and the states after
- * one of its slices ends. Of two GPUs with the same loss now, one may recover more.
- */
-static uint32_t lost_later(const struct choice *c)
-{
-    const struct search_gpu *gpu = c->gpu;
-    assert(gpu);
-    struct occupancy with = gpu->busy;
-    occupancy_add(&with, gpu->gpu_model, c->profile, c->start);
-    return LATER_MAX + score_later(gpu, &gpu->busy, NULL) - score_later(gpu, &with, c);
-}
-
-static bool same_instances(const struct search_gpu *a, const struct search_gpu *b)
-{
-    bool same =
-        a->piece_count == b->piece_count && strcmp(a->gpu_model->name, b->gpu_model->name) == 0;
-    for (size_t i = 0; same && i < a->piece_count; i++) {
-        const struct search_instance *p = &a->instances[i], *q = &b->instances[i];
-        same = p->profile && q->profile && p->profile->id == q->profile->id &&
-               p->start == q->start && p->state == q->state && p->pinned == q->pinned;
-    }
-    return same;
-}
-
-static bool equal_so_far(const struct choice *a, const struct choice *b)
-{
-    return a->gpu && a->dominant == b->dominant && a->gpu_mib == b->gpu_mib && a->fit == b->fit &&
-           a->way == b->way && a->destroyed == b->destroyed && a->worth == b->worth;
-}
-
-/* Breaks a tie between two GPUs. This is expensive and rarely needed. */
-static void break_tie(struct choice *best, struct choice *here)
-{
-    if (!here->worth || !equal_so_far(best, here))
-        return;
-    if (same_instances(best->gpu, here->gpu)) {
-        here->later = best->later;
-        return;
-    }
-    if (!best->later)
-        best->later = lost_later(best);
-    here->later = lost_later(here);
-}
-
-/*
  * Picks the best position on one GPU by free placements, then compares it with other GPUs by score.
  */
 static void offer_profile(struct choice *best, const struct choice *base)
@@ -371,8 +285,7 @@ static void offer_profile(struct choice *best, const struct choice *base)
     if (!here.gpu)
         return;
     here.worth = score_lost(&here);
-    here.lost = here.lost_idle = 0; /* not comparable between GPU types */
-    break_tie(best, &here);
+    here.lost = 0; /* not comparable between GPU types */
     offer(best, &here);
 }
 

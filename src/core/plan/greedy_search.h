@@ -6,7 +6,7 @@
  * - reuse, then create, then destroy, then a MIG mode change;
  * - fewer idle instances destroyed;
  * - within a GPU, the position that leaves the most room (occupancy_free_placements);
- * - among GPUs, the smallest drop in occupancy_score, now and then after one slice has ended;
+ * - among GPUs, the smallest drop in occupancy_score;
  * - the lower ordinal and position.
  *
  * Several whole GPUs are chosen together: the best-connected set, then the one with the fewest mode
