@@ -2,6 +2,7 @@
 model_tests = {
   'behind': [sched_dep, messages_dep],
   'borrowing': sharing_dep,
+  'fit_together': [sched_dep, messages_dep],
   'idle': [sched_dep, messages_dep],
   'layout': [plan_dep, config_dep],
   'limits': sched_dep,

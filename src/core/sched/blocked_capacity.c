@@ -32,7 +32,8 @@ reservation_in_window(const struct sched *s, const struct reservation_window *sp
     if (i >= jobs)
         return time_window_kept(s, i - jobs, sp->user, sp->from_us);
     const struct reservation *b = &s->timed_reservations.list[i];
-    return i == sp->without || i >= sp->first || is_passed(sp, b) ? NULL : b;
+    bool excluded = i == sp->without || i >= sp->first || (sp->skipped >> i & 1);
+    return excluded || is_passed(sp, b) ? NULL : b;
 }
 
 static bool is_booking(const struct sched *s, size_t i)

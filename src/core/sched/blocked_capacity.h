@@ -10,9 +10,10 @@
 /* The run time of a job, from `from_us` to `until_us`, and the reservations to count. */
 struct reservation_window {
     int64_t from_us, until_us;
-    size_t without; /* exclude this index */
-    size_t first;   /* count only indices below this */
-    bool now;       /* it starts now, so holders past their time limit still count */
+    size_t without;   /* exclude this index */
+    size_t first;     /* count only indices below this */
+    uint64_t skipped; /* bit mask of further indices to exclude */
+    bool now;         /* it starts now, so holders past their time limit still count */
     const struct window_user *user; /* of the job; NULL: an ordinary one */
 };
 

@@ -1,5 +1,6 @@
 /* The scheduling cycle: the preemptor, then jobs with reservations, then the rest of the queue. */
 #include "core/sched/long_jobs.h"
+#include "core/sched/passes/leave_room.h"
 #include "core/sched/passes/passes.h"
 #include "core/sched/passes/start_checks.h"
 #include "core/sched/sizing/larger_allocation.h"
@@ -58,5 +59,6 @@ int sched_next(struct sched *s, const struct inventory *inv, struct now now,
     if (!next_smallest_fit(s, inv, now, ret))
         return whole_gpu_fallback(s, inv, now, ret);
     allocation_grow(s, inv, now, ret);
+    pass_leave_room(s, inv, now, ret);
     return 1;
 }
