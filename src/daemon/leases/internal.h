@@ -116,6 +116,15 @@ void lease_entry_reserve(struct daemon *d, struct lease_entry *l);
 /* Adds to `kept` (one per GPU of `inv`) the reservations of all leases older than that of `key`. */
 void leases_add_reservations(const struct daemon *d, const struct lease_key *key,
                              const struct inventory *inv, struct reserved_capacity *kept);
+/*
+ * The lease of `o` has got `place`. If later waiting leases fit only when it moves, returns
+ * rules->reserved plus everything but its new positions, which the caller frees. Otherwise NULL.
+ */
+struct reserved_capacity *leases_room_for_waiting(const struct daemon *d,
+                                                  const struct lease_request *o,
+                                                  const struct inventory *inv,
+                                                  const struct place_rules *rules,
+                                                  const struct placement *place);
 
 /* ---- placement.c ---- */
 

@@ -302,6 +302,25 @@ static int place_once(struct daemon *d, const struct inventory *inv, struct plac
     return 0;
 }
 
+/* Replaces the placement and the plan, if more of the waiting leases then fit. */
+static void leave_room(struct daemon *d, const struct inventory *inv,
+                       const struct placement_query *a, struct placement *place, struct plan *plan)
+{
+    auto_free struct reserved_capacity *kept =
+        leases_room_for_waiting(d, a->order, inv, &a->rules, place);
+    struct placement_query confined = *a;
+    struct err unused = ERR_INIT;
+    struct placement moved;
+    struct plan steps;
+    confined.rules.reserved = kept;
+    if (!kept || place_once(d, inv, &confined, &moved, &steps, &unused) < 0)
+        return;
+    placement_done(place);
+    plan_done(plan);
+    *place = moved;
+    *plan = steps;
+}
+
 static int find_place(struct daemon *d, const struct lease_request *o, bool beside,
                       struct placement *ret_place, struct plan *ret_plan, struct err *e)
 {
@@ -340,6 +359,7 @@ static int find_place(struct daemon *d, const struct lease_request *o, bool besi
         r = place_once(d, inv, &a, ret_place, ret_plan, e);
         if (r < 0)
             return r;
+        leave_room(d, inv, &a, ret_place, ret_plan);
         if (!blockers_check_plan(d, ret_plan))
             break;
         placement_done(ret_place);

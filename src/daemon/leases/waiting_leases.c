@@ -8,6 +8,7 @@
 
 #include "daemon/gpus/gpus.h"
 #include "daemon/leases/internal.h"
+#include "core/plan/fit_together.h"
 #include "core/plan/multi_request.h"
 
 #define UNSERVABLE_US CLOCK_MINUTE /* outlasts a MIG mode change or a GPU reset */
@@ -88,4 +89,33 @@ void leases_add_reservations(const struct daemon *d, const struct lease_key *key
             part->slices = part->slices || p->kind == ALLOCATION_GPU;
         }
     }
+}
+
+static bool is_queued(const struct lease_entry *l)
+{
+    return l->lease.state == LEASE_WAITING && l->lease.wait && !l->reconfig.open && !l->releasing;
+}
+
+struct reserved_capacity *leases_room_for_waiting(const struct daemon *d,
+                                                  const struct lease_request *o,
+                                                  const struct inventory *inv,
+                                                  const struct place_rules *rules,
+                                                  const struct placement *place)
+{
+    const struct lease_entry *own = o->wait ? lease_entry_by_key(d, &o->key) : NULL;
+    AUTO_PTR(fit_together_free)
+    struct fit_together *fit = own ? fit_together_new(inv, &o->request, rules, place) : NULL;
+    if (!fit)
+        return NULL;
+    for (size_t i = 0; i < d->leases->count; i++) {
+        const struct lease_entry *l = d->leases->list[i];
+        struct request all[LEASE_REQUESTS_MAX];
+        if (l->lease.id > own->lease.id && is_queued(l)) /* the older ones have reservations */
+            (void)fit_together_add(fit, all, lease_gpu_requests(&l->lease.order, all), rules);
+    }
+    if (!fit_together_must_move(fit))
+        return NULL;
+    struct reserved_capacity *kept = mem_dup(rules->reserved, inv->gpu_count * sizeof *kept);
+    fit_together_confine(fit, FIT_TOGETHER_STARTING, kept);
+    return kept;
 }

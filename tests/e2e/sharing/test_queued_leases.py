@@ -81,6 +81,17 @@ def test_several_profiles_are_granted_together_or_not_at_all(box):
     assert (sorted(got[:2]), got[2:]) == (["gpu0/2g.20gb@0", "gpu0/2g.20gb@2"], ["gpu0/3g.40gb@4"])
 
 
+@pytest.mark.parametrize("profiles", [["2g.20gb", "2g.20gb", "3g.40gb"], ["2g.20gb:2", "3g.40gb"]])
+def test_waiting_leases_that_fit_together_are_all_granted(box, profiles):
+    divvy = start(box, 1)
+    assert lease(divvy, "first", "7g.80gb")
+    for number, profile in enumerate(profiles):
+        assert lease(divvy, f"job{number}", profile) == []
+    release(divvy, "first")
+    for number, profile in enumerate(profiles):
+        until(lambda: lease(divvy, f"job{number}", profile), f"{profile} is granted")
+
+
 def test_impossible_orders_are_refused(box):
     divvy = start(box, 1)
     for (status, answer), reason in (
