@@ -13,6 +13,7 @@
 #include "kubernetes/device-plugin/replicas.h"
 #include "kubernetes/device-plugin/pod_requests.h"
 #include "kubernetes/device-plugin/internal.h"
+#include "core/plan/fit_together.h"
 #include "core/proto/gpu_json.h"
 #include "core/proto/layout_request.h"
 
@@ -379,6 +380,25 @@ static struct demand in_slices(const struct plugin *p, struct demand d)
     return d;
 }
 
+static int by_due_time(const void *a, const void *b)
+{
+    const struct pod *x = a, *y = b;
+    return clock_compare(&x->due_us, &y->due_us);
+}
+
+/* The other pods that have no slice yet. `list` holds FIT_TOGETHER_MAX demands. */
+static struct waiting_demands list_waiting(const struct pending_pods *w, const struct pod *served,
+                                           struct demand *list)
+{
+    auto_free struct pod *pods = mem_dup(w->pods, w->count * sizeof *pods);
+    size_t count = 0;
+    qsort(pods, w->count, sizeof *pods, by_due_time);
+    for (size_t i = 0; i < w->count && count < FIT_TOGETHER_MAX; i++)
+        if (pods[i].uid != served->uid && !reservation_of(w, pods[i].uid))
+            list[count++] = in_slices(w->plugin, pods[i].demand);
+    return (struct waiting_demands){ list, count };
+}
+
 static void on_inventory(void *arg, int code, const char *text)
 {
     struct pending_pods *w = arg;
@@ -403,7 +423,9 @@ static void on_inventory(void *arg, int code, const char *text)
         end(w);
         return;
     }
-    if (!demand_may_fit(&gpus, &own) || !demand_layout(&gpus, &all, profile, &layout)) {
+    struct demand others[FIT_TOGETHER_MAX];
+    const struct waiting_demands waiting = list_waiting(w, pod, others);
+    if (!demand_may_fit(&gpus, &own) || !demand_layout(&gpus, &all, profile, waiting, &layout)) {
         if (demand_may_change(&gpus))
             back_off(w);
         else

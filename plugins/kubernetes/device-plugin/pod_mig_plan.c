@@ -6,7 +6,9 @@
 #include "base/cleanup.h"
 #include "config/layout_file.h"
 #include "kubernetes/device-plugin/replicas.h"
+#include "core/plan/fit_together.h"
 #include "core/plan/layout.h"
+#include "core/plan/predict_inventory.h"
 
 #define IDLE_MAX 7u /* no GPU has more slices */
 
@@ -180,9 +182,16 @@ bool demand_may_fit(const struct inventory *inv, const struct demand *d)
 struct search {
     const struct inventory *inv;
     const struct demand *demand;
-    const char *profile;
-    struct text *ret;
+    const char *slice;      /* to add: a profile, or "2g.20gb@4" */
+    struct text layout;     /* the result */
+    struct placement place; /* of the new slice in it */
 };
+
+static void search_done(struct search *x)
+{
+    text_done(&x->layout);
+    placement_done(&x->place);
+}
 
 /* False if the pod itself needs slices that `gone` removes. */
 static bool leaves_enough(const struct search *x, const struct inventory_gpu *c, unsigned gone)
@@ -197,9 +206,9 @@ static bool leaves_enough(const struct search *x, const struct inventory_gpu *c,
 }
 
 /* Tries the GPU's layout without the slices in `gone` and with one more of the profile. */
-static bool try_without(const struct search *x, const struct inventory_gpu *c, unsigned gone)
+static bool try_without(struct search *x, const struct inventory_gpu *c, unsigned gone)
 {
-    const struct layout_write_options how = { .without = SIZE_MAX, .with = x->profile };
+    const struct layout_write_options how = { .without = SIZE_MAX, .with = x->slice };
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     AUTO(layout_list) struct layout_list list = LAYOUT_LIST_INIT;
     AUTO(text) struct text t = TEXT_INIT;
@@ -217,12 +226,17 @@ static bool try_without(const struct search *x, const struct inventory_gpu *c, u
     layout_plan(c, &list.layouts[0].rules[0], &ch);
     if (ch.verdict != LAYOUT_TO_DO || ch.moved)
         return false;
-    text_add(x->ret, t.buf);
+    text_add(&x->layout, t.buf);
+    for (const struct mig_step *s = ch.steps.steps; s < ch.steps.steps + ch.steps.count; s++)
+        if (s->kind == STEP_GI_CREATE)
+            placement_add(&x->place)->part = allocation_of_planned_slice(
+                &c->gpu, gpu_model_profile_by_id(&c->gpu.gpu_model, s->profile_id), s->start,
+                s->units);
     return true;
 }
 
 /* Tries every way of removing exactly `fewest` idle slices. */
-static bool try_gpu(const struct search *x, const struct inventory_gpu *c, int fewest)
+static bool try_gpu(struct search *x, const struct inventory_gpu *c, int fewest)
 {
     size_t idle = 0;
     for (size_t i = 0; i < c->gpu.slice_count; i++)
@@ -235,18 +249,125 @@ static bool try_gpu(const struct search *x, const struct inventory_gpu *c, int f
     return false;
 }
 
-bool demand_layout(const struct inventory *inv, const struct demand *d, const char *profile,
-                   struct text *ret)
+static bool try_all_gpus(struct search *x)
 {
-    const struct search x = { .inv = inv, .demand = d, .profile = profile, .ret = ret };
+    const struct inventory *inv = x->inv;
     for (int fewest = 0; fewest <= (int)IDLE_MAX; fewest++)
         for (size_t i = 0; i < inv->gpu_count; i++)
-            if (inv->gpus[i].gpu.mig_now && try_gpu(&x, &inv->gpus[i], fewest))
+            if (inv->gpus[i].gpu.mig_now && try_gpu(x, &inv->gpus[i], fewest))
                 return true;
     for (size_t i = 0; i < inv->gpu_count; i++)
-        if (!inv->gpus[i].gpu.mig_now && try_gpu(&x, &inv->gpus[i], 0))
+        if (!inv->gpus[i].gpu.mig_now && try_gpu(x, &inv->gpus[i], 0))
             return true;
     return false;
+}
+
+static bool try_position(struct search *x, uint32_t ordinal)
+{
+    for (int fewest = 0; fewest <= (int)IDLE_MAX; fewest++)
+        if (try_gpu(x, inventory_gpu(x->inv, ordinal), fewest))
+            return true;
+    return false;
+}
+
+/* ---- room for the waiting pods ---- */
+
+/* A copy in which core/plan may destroy the same slices as this file. */
+static void copy_for_planner(const struct inventory *inv, struct inventory *ret)
+{
+    simulate_copy_inventory(inv, ret);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        ret->gpus[i].has_layout = false;
+        for (size_t k = 0; k < inv->gpus[i].gpu.slice_count; k++)
+            if (may_destroy(&inv->gpus[i], k))
+                ret->gpus[i].slices[k].adopted = ret->gpus[i].slices[k].in_use = false;
+    }
+}
+
+/* Marks the idle slices beside `new` that serve `kind` as held, and returns how many it lacks. */
+static uint32_t hold_idle(struct inventory *inv, const struct demand_entry *kind,
+                          const struct allocation *new)
+{
+    uint32_t lacks = kind->count;
+    for (struct inventory_gpu *c = inv->gpus; c < inv->gpus + inv->gpu_count; c++) {
+        bool other; /* matched by another spelling; unused */
+        const struct profile *p = layout_find_profile(&c->gpu.gpu_model, kind->profile, &other);
+        for (size_t k = 0; p && lacks && is_open(c) && k < c->gpu.slice_count; k++) {
+            const struct allocation idle = allocation_of_slice(&c->gpu, &c->gpu.slices[k], 0);
+            if (idle.profile_id != p->id || !is_idle(c, k) || allocation_conflicts(&idle, new))
+                continue;
+            c->slices[k].holder.kind = HOLDER_LEASE;
+            lacks--;
+        }
+    }
+    return lacks;
+}
+
+static struct request request_of(const char *profile, uint32_t count)
+{
+    struct request r = { .kind = REQUEST_SLICES, .count = count };
+    text_fit(r.profile, sizeof r.profile, profile);
+    return r;
+}
+
+static void add_demand(struct fit_together *fit, const struct demand *d,
+                       const struct place_rules *rules)
+{
+    struct request all[DEMAND_PROFILES_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < d->count; i++)
+        if (d->kinds[i].count)
+            all[count++] = request_of(d->kinds[i].profile, d->kinds[i].count);
+    if (count)
+        (void)fit_together_add(fit, all, count, rules); /* otherwise a later pod may fit */
+}
+
+/* False if the slice that `x` has found need not move. Otherwise the caller frees `ret`. */
+static bool find_better_place(const struct search *x, struct waiting_demands waiting,
+                              struct placement *ret)
+{
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    AUTO(plan) struct plan unused = PLAN_INIT;
+    auto_free enum gpu_restriction *bans = mem_new(x->inv->gpu_count * sizeof *bans);
+    auto_free struct reserved_capacity *kept = mem_new(x->inv->gpu_count * sizeof *kept);
+    const struct place_rules rules = { .bans = bans, .reserved = kept, .slices_of_all = true };
+    const struct request one = request_of(x->slice, 1);
+    struct demand rest = *x->demand;
+    copy_for_planner(x->inv, &inv);
+    for (size_t i = 0; i < inv.gpu_count; i++)
+        bans[i] = is_open(&x->inv->gpus[i]) ? RESTRICT_NONE : RESTRICT_ALL;
+    for (struct demand_entry *kind = rest.kinds; kind < rest.kinds + rest.count; kind++) {
+        kind->count -= kind->count && text_same(kind->profile, x->slice);
+        kind->count = hold_idle(&inv, kind, &x->place.items[0].part);
+    }
+    AUTO_PTR(fit_together_free)
+    struct fit_together *fit = fit_together_new(&inv, &one, &rules, &x->place);
+    if (!fit)
+        return false;
+    add_demand(fit, &rest, &rules);
+    for (size_t i = 0; i < waiting.count && fit_together_room_ppm(fit); i++)
+        add_demand(fit, &waiting.list[i], &rules);
+    if (!fit_together_must_move(fit))
+        return false;
+    fit_together_confine(fit, FIT_TOGETHER_STARTING, kept);
+    return place_request(&inv, &one, &rules, ret, &unused, NULL) == PLACE_NOW;
+}
+
+bool demand_layout(const struct inventory *inv, const struct demand *d, const char *profile,
+                   struct waiting_demands waiting, struct text *ret)
+{
+    AUTO(search)
+    struct search alone = { .inv = inv, .demand = d, .slice = profile, .layout = TEXT_INIT };
+    AUTO(placement) struct placement better = { .items = NULL };
+    if (!try_all_gpus(&alone))
+        return false;
+    bool moves = alone.place.count == 1 && find_better_place(&alone, waiting, &better);
+    auto_free char *address = moves ? text_fmt("%s@%u", profile, better.items[0].start) : NULL;
+    AUTO(search)
+    struct search moved = { .inv = inv, .demand = d, .slice = address, .layout = TEXT_INIT };
+    moves = moves && try_position(&moved, better.items[0].ordinal);
+    text_add(ret, moves ? moved.layout.buf : alone.layout.buf);
+    return true;
 }
 
 bool demand_may_change(const struct inventory *inv)

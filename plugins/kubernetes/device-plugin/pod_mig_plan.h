@@ -44,9 +44,18 @@ const char *demand_missing(const struct inventory *inv, const struct demand *d);
  */
 bool demand_may_fit(const struct inventory *inv, const struct demand *d);
 
-/* Appends a layout file that adds one slice of `profile`. False if no GPU has room. */
+/* The demands of the other pending pods, in the order in which they will be served. */
+struct waiting_demands {
+    const struct demand *list;
+    size_t count;
+};
+
+/*
+ * Appends a layout file that adds one slice of `profile`, at a position that leaves room for the
+ * rest of `d` and for the waiting pods (core/plan/fit_together.h). False if no GPU has room.
+ */
 bool demand_layout(const struct inventory *inv, const struct demand *d, const char *profile,
-                   struct text *ret);
+                   struct waiting_demands waiting, struct text *ret);
 
 /* True if a GPU is being reconfigured or is about to be, so that there may soon be room. */
 bool demand_may_change(const struct inventory *inv);

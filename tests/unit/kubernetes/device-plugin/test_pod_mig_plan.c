@@ -9,8 +9,12 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
+#include "config/layout_file.h"
+#include "core/plan/layout.h"
 #include "lib/gpu_models.h"
 #include "kubernetes/device-plugin/pod_mig_plan.h"
+
+static const struct waiting_demands nobody = { .count = 0 };
 
 static struct inventory_gpu *gpu_in(struct inventory *inv)
 {
@@ -45,7 +49,7 @@ static char *layout_for(const struct inventory *inv, const char *profile)
     text_fit(d.kinds[0].profile, sizeof d.kinds[0].profile, profile);
     const char *missing = demand_missing(inv, &d);
     if (missing)
-        (void)demand_layout(inv, &d, missing, &layout);
+        (void)demand_layout(inv, &d, missing, nobody, &layout);
     return text_take(&layout);
 }
 
@@ -129,9 +133,9 @@ static void test_a_pod_gets_all_that_its_containers_need(void **state)
     d.kinds[0].count = 1;
     demand_add(&d, "nvidia.com/mig-3g.40gb", 1);
     assert_string_equal(demand_missing(&inv, &d), "3g.40gb");
-    assert_false(demand_layout(&inv, &d, "3g.40gb", &layout)); /* without its other one */
+    assert_false(demand_layout(&inv, &d, "3g.40gb", nobody, &layout)); /* without its other one */
     demand_add(&d, "nvidia.com/mig-2g.20gb", 1);
-    assert_true(demand_layout(&inv, &d, "2g.20gb", &layout));
+    assert_true(demand_layout(&inv, &d, "2g.20gb", nobody, &layout));
     assert_non_null(strstr(layout.buf, "1g.10gb@"));
 }
 
@@ -150,7 +154,7 @@ static void test_a_slice_for_one_pod_does_not_count_for_the_next(void **state)
     demand_merge(&own, &first);
     assert_string_equal(demand_missing(&inv, &own), "3g.40gb");
     assert_true(demand_has(&own, "4g.40gb"));
-    assert_true(demand_layout(&inv, &own, "3g.40gb", &layout));
+    assert_true(demand_layout(&inv, &own, "3g.40gb", nobody, &layout));
     assert_non_null(strstr(layout.buf, "3g.40gb@0"));
     assert_false(demand_may_change(&inv));
     c->changing = true;
@@ -216,9 +220,50 @@ static void test_a_pod_must_fit_as_a_whole(void **state)
     assert_false(demand_may_fit(&inv, &similar));
 }
 
+/* Creates the slice that the layout adds, for a pod that takes it. */
+static void serve_pod(struct inventory_gpu *c, const char *profile, const char *text)
+{
+    AUTO(layout_list) struct layout_list list = LAYOUT_LIST_INIT;
+    AUTO(layout_change) struct layout_change change = LAYOUT_CHANGE_INIT;
+    assert_int_equal(layout_list_parse("test", text, strlen(text), &list, NULL), 0);
+    layout_plan(c, &list.layouts[0].rules[0], &change);
+    for (size_t i = 0; i < change.steps.count; i++)
+        if (change.steps.steps[i].kind == STEP_GI_CREATE)
+            (void)gpu_cut(c, profile, change.steps.steps[i].start, 1);
+}
+
+static void test_pending_pods_that_fit_together_all_get_their_slices(void **state)
+{
+    static const char *const orders[][4] = { { "2g.20gb", "2g.20gb", "3g.40gb" },
+                                             { "2g.20gb", "3g.40gb", "2g.20gb" },
+                                             { "3g.40gb", "2g.20gb", "2g.20gb" },
+                                             { "1g.10gb", "1g.10gb", "2g.20gb", "3g.40gb" },
+                                             { "2g.20gb", "1g.10gb", "4g.40gb" } };
+    (void)state;
+    for (size_t i = 0; i < sizeof orders / sizeof *orders; i++) {
+        AUTO(inventory) struct inventory inv = { 0 };
+        struct inventory_gpu *c = gpu_in(&inv);
+        struct demand pods[5] = { { .count = 0 } };
+        size_t count = orders[i][3] ? 4 : 3;
+        gpu_turn(c, true);
+        for (size_t k = 0; k < count; k++) {
+            auto_free char *resource = text_fmt(DEMAND_PREFIX "%s", orders[i][k]);
+            demand_add(&pods[k], resource, 1);
+        }
+        for (size_t k = 0; k < count; k++) {
+            AUTO(text) struct text layout = TEXT_INIT;
+            const struct waiting_demands later = { &pods[k + 1], count - k - 1 };
+            assert_true(demand_layout(&inv, &pods[k], orders[i][k], later, &layout));
+            serve_pod(c, orders[i][k], layout.buf);
+        }
+        assert_int_equal(c->gpu.slice_count, count);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_pending_pods_that_fit_together_all_get_their_slices),
         cmocka_unit_test(test_a_pod_must_fit_as_a_whole),
         cmocka_unit_test(test_names_of_resources_are_profiles),
         cmocka_unit_test(test_the_fewest_idle_slices_go),
