@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "base/parse/json_fields.h"
 #include "daemon/store/job_rows.h"
-#include "daemon/store/migrate.h"
+#include "daemon/store/migration/migrate.h"
 
 #define READER_TIMEOUT_MS 5000 /* long enough for the writer's checkpoint */
 

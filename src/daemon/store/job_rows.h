@@ -19,6 +19,9 @@ int job_rows_walk(struct query *q, store_job_fn fn, void *arg, struct err *e);
 /* Adds the job's ID to the error of a row that cannot be decoded, and returns -EILSEQ. */
 int job_rows_damaged(struct err *e, uint64_t id);
 
+/* The value of a column for a verdict or an outcome: NULL for JOB_PENDING. */
+const char *job_rows_state_or_null(enum job_state state);
+
 /* Appends " AND j.state IN ('failed', …)". */
 void job_rows_add_states(struct text *sql, uint32_t states);
 

@@ -13,7 +13,7 @@
 #include "daemon/store/backup.h"
 #include "daemon/store/backups/restore.h"
 #include "daemon/store/db.h"
-#include "daemon/store/migrate.h"
+#include "daemon/store/migration/migrate.h"
 #include "daemon/store/history/job_expiry.h"
 
 /*

@@ -12,7 +12,7 @@
 #include "base/macros.h"
 #include "base/text.h"
 #include "daemon/store/db.h"
-#include "daemon/store/migrate.h"
+#include "daemon/store/migration/migrate.h"
 
 #define BUSY_TIMEOUT_MS 5000
 #define PAGE_MIN 512

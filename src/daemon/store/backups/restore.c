@@ -14,7 +14,7 @@
 #include "daemon/store/backups/restore_changes.h"
 #include "daemon/store/db.h"
 #include "daemon/store/ended_jobs.h"
-#include "daemon/store/migrate.h"
+#include "daemon/store/migration/migrate.h"
 
 #define LOCK_PATH "%s/.restore.lock"
 #define RELEASE_WAIT_MS 30000 /* divvyd looks every 5 s, and requests get 10 s to finish */

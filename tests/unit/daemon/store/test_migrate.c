@@ -8,7 +8,7 @@
 #include <glob.h>
 
 #include "daemon/store/db.h"
-#include "daemon/store/migrate.h"
+#include "daemon/store/migration/migrate.h"
 #include "daemon/store/services/service_rows.h"
 #include "lib/store_dir.h"
 

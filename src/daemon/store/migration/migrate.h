@@ -5,8 +5,8 @@
  * released one is never edited. The file is backed up first, and each migration commits together
  * with its version number.
  */
-#ifndef DIVVY_DAEMON_STORE_MIGRATE_H
-#define DIVVY_DAEMON_STORE_MIGRATE_H
+#ifndef DIVVY_DAEMON_STORE_MIGRATION_MIGRATE_H
+#define DIVVY_DAEMON_STORE_MIGRATION_MIGRATE_H
 
 #include <sqlite3.h>
 
