@@ -24,6 +24,10 @@
 /* clang-format off */
 #define KILLPOINTS(X)                                                                              \
     /* divvyd: startup */                                                                          \
+    X(MIGRATE_WRITTEN)   /* the upgrade's copy is on disk under its temporary name */              \
+    X(MIGRATE_COPIED)    /* the copy has its name; the database is unchanged */                    \
+    X(MIGRATE_STEP)      /* a statement of a migration executed; not committed */                  \
+    X(MIGRATE_COMMITTED) /* the new format is on disk; the log is not merged */                    \
     X(STORE_OPENED)      /* database open, nothing loaded */                                       \
     X(LOADED)            /* state loaded; no child started, no job directory scanned */            \
     X(SWEPT)             /* job directories scanned; not committed */                              \

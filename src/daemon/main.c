@@ -5,11 +5,13 @@
 
 #include <argp.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <systemd/sd-daemon.h>
 
 #include "base/file.h"
 #include "base/killpoint.h"
@@ -67,6 +69,8 @@ struct arguments {
 #define OLD_WORKER_WAIT_MS 5000 /* longest wait for a step of the previous divvyd */
 #define COMMAND_WAIT_MS 60000   /* systemd allows 90 s for the start */
 /* New activity on a GPU must be reported within 2 s. */
+/* A migration reports nothing during an fsync, which is slow for a large file on a busy disk. */
+#define MIGRATION_SILENCE_US CLOCK_HOUR
 #define SNAPSHOT_US (CLOCK_SECOND * 9 / 5)
 
 enum {
@@ -532,6 +536,17 @@ static int loop_open(struct daemon *d, struct err *e)
     return children_open(d->event, d->paths.state, e);
 }
 
+/* Keeps systemd waiting. The event loop does not run yet, so stop signals are still pending. */
+static bool report_migration(const char *line)
+{
+    sigset_t pending;
+    log_line(LOG_NOTE, "%s", line);
+    (void)sd_notifyf(0, "EXTEND_TIMEOUT_USEC=%" PRId64,
+                     MIGRATION_SILENCE_US); /* it may be absent */
+    (void)sigpending(&pending);             /* cannot fail */
+    return !sigismember(&pending, SIGTERM) && !sigismember(&pending, SIGINT);
+}
+
 static int daemon_open(struct daemon *d, const struct arguments *a, struct err *e)
 {
     gpus_open(d, &daemon_inventory_callbacks);
@@ -545,7 +560,7 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
     if (r == 0)
         r = loop_open(d, e);
     if (r == 0)
-        r = store_open(d->paths.state, clock_boot_id(), &d->store, e);
+        r = store_open(d->paths.state, clock_boot_id(), report_migration, &d->store, e);
     if (r < 0)
         return r;
     KILLPOINT(STORE_OPENED);

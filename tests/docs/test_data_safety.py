@@ -20,7 +20,6 @@ DOWNGRADE = "test_the_release_can_have_its_server_back"
 REMOVAL = "test_a_removal_waits_for_jobs_and_a_purge_leaves_them_their_folder"
 BACKUP_PAGE = "docs/admin/upgrade-and-backup.md"
 RESTORE_PAGE = "docs/reference/restore.md"
-DOWNGRADE_PAGE = "docs/reference/downgrade.md"
 
 CLAIMS = {
     BACKUP_PAGE: {
@@ -35,6 +34,7 @@ CLAIMS = {
             ["test_without_a_backup_an_empty_database_keeps_running_jobs"],
         "Running jobs continue, and waiting jobs stay queued":
             [UPGRADE, "test_todays_divvyd_takes_over_while_jobs_run"],
+        "Running jobs, services and leases stay": ["test_an_upgrade_and_the_guides_downgrade_while_work_runs"],
     },
     RESTORE_PAGE: {
         "Running jobs continue. No accepted job is lost or started twice":
@@ -91,23 +91,14 @@ CLAIMS = {
         "The new release reads the database of every earlier release": [UPGRADE],
         "Before divvyd migrates the database to a new format, it saves a copy":
             ["an_older_store_is_backed_up_and_migrated"],
-        "A failed migration leaves the database unchanged": ["a_migration_that_fails_changes_nothing"],
-    },
-    DOWNGRADE_PAGE: {
-        "It runs the project's current files": ["test_the_release_reads_frozen_jobs"],
-        "It is frozen again after the next upgrade": ["test_the_release_reads_frozen_jobs"],
-        "It continues. The downgrade": ["test_the_release_reads_frozen_jobs"],
-        "It stays in the history": ["test_the_release_reads_frozen_jobs"],
-        "0.4.0 reads the current database": ["test_the_release_takes_over_todays_jobs"],
-        "Its new files stay in `.divvy-snapshots/`": ["test_the_release_leaves_results_in_a_snapshot"],
-        "Each task waits for the whole array": ["test_the_release_waits_for_the_whole_array_of_an_aftercorr"],
-        "The limit is ignored": ["test_the_release_ignores_a_limit_on_failures"],
-        "It fails unless the directory is back":
-            ["test_the_release_takes_over_todays_jobs", "test_the_release_waits_for_no_directory_or_rerun"],
-        "It keeps `max_time` as its limit": ["test_the_release_keeps_the_limit_of_a_job_without_time"],
-        "It is cancelled, so submit it again": ["test_the_release_waits_for_no_directory_or_rerun"],
-        "Both releases of 0.1.0 reject the current database":
-            [DOWNGRADE, "test_a_store_from_the_future_is_left_alone"],
+        "Running jobs continue during the migration":
+            [UPGRADE, "test_it_reports_progress_and_keeps_systemd_waiting"],
+        "A migration that fails or is interrupted leaves the database unchanged":
+            ["a_migration_that_fails_changes_nothing", "test_a_kill_at_any_point_leaves_a_whole_database",
+             "a_disk_that_fills_up_leaves_the_old_database", "an_abandoned_migration_changes_nothing"],
+        "The migration does not begin unless": ["test_it_waits_for_space_and_takes_none"],
+        "An older release refuses the new format": [DOWNGRADE, "test_a_store_from_the_future_is_left_alone"],
+        "is reported as written by a newer release": ["test_an_unknown_field_is_not_damage"],
     },
     "docs/admin/quotas.md": {
         "Running jobs continue, even if they exceed a new quota": [
@@ -157,13 +148,12 @@ def test_every_listed_test_exists() -> None:
     assert {test for tests in listed for test in tests} - defined == set()
 
 
-@pytest.mark.parametrize("page", [RESTORE_PAGE, DOWNGRADE_PAGE])
-def test_every_guarantee_of_the_reference_is_listed(page: str) -> None:
+def test_every_guarantee_of_the_reference_is_listed() -> None:
     """Guarantees are the table rows and list items, except lists of paths."""
-    guide = (SOURCE / page).read_text()
+    guide = (SOURCE / RESTORE_PAGE).read_text()
     items = re.findall(r"^(?:\| .*|- [^`].*)$(?!\n\|---)", guide, re.MULTILINE)
     assert len(items) >= 10
-    assert [item for item in items if not any(claim in item for claim in CLAIMS[page])] == []
+    assert [item for item in items if not any(claim in item for claim in CLAIMS[RESTORE_PAGE])] == []
 
 
 @pytest.mark.parametrize("page", CLAIMS)

@@ -40,7 +40,7 @@ static inline int remove_dir(void **state)
 static inline struct store *open_store(void)
 {
     struct store *s = NULL;
-    if (store_open(directory, BOOT_A, &s, &err) < 0)
+    if (store_open(directory, BOOT_A, NULL, &s, &err) < 0)
         fail_msg("%s", err.text);
     return s;
 }

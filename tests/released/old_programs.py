@@ -59,7 +59,7 @@ def test_todays_divvyd_takes_over_while_jobs_run(box):
 
 @pytest.mark.root
 def test_the_release_can_have_its_server_back(box):
-    """Who goes back to it finds the jobs that it knew: in the store, or in its backup."""
+    """Who goes back to it finds the jobs that it knew: in the copy that the upgrade made."""
     divvy = box.divvy
     box.machine.up("a100-80gb:2")
     divvy.configure(CONFIG)
@@ -72,10 +72,11 @@ def test_the_release_can_have_its_server_back(box):
     divvy.programs = harness.PROGRAMS
     divvy.start()
     divvy.stop()
-    lib = divvy.root / "var/lib/divvy"
-    for backup in sorted((lib / "backup").glob("divvy.db.*"))[-1:]:
-        backup.replace(lib / "divvy.db")
     divvy.programs = OLD
+    assert divvy.launch().daemon.wait(harness.PATIENCE) == 1
+    assert "newer Divvy" in divvy.said()
+    (copy,) = (divvy.root / "var/lib/divvy/backup").glob("divvy.db.*")
+    harness.run(harness.PROGRAMS / "divvy", "backup", "restore", "--yes", copy, env=divvy.env)
     divvy.start()
     assert divvy.show(ran)["state"] == "completed"
     assert divvy.wait(divvy.submit("--gpus", "1", *QUIET, "--", "true"))["state"] == "completed"

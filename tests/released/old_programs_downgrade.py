@@ -1,23 +1,19 @@
-"""A downgrade with work in progress, to 0.4.0 or later. It is run as old_programs.py is."""
+"""An upgrade and the guide's downgrade while work runs, with 0.4.0 or later. It is run as old_programs.py is."""
+
 import os
 import pathlib
-import shutil
 
 import pytest
 
 import harness
 from frozen_projects import Project
+from services import Services, free_port, request
 
 OLD = pathlib.Path(os.environ["DIVVY_RELEASED"]).resolve() / "src"
-CONFIG = "mode_hold: 0s\ngpus:\n  default: {pool: queue, mode: auto}\n"
+CONFIG = "mode_hold: 0s\ngpus:\n  default: {pool: queue, mode: whole}\nservices: {gpus: 1}\n"
 QUIET = "--output", "/dev/null"
 BEFORE_0_5 = os.environ["DIVVY_RELEASE"] == "a5f721b2"
 BEFORE_0_6 = BEFORE_0_5 or os.environ["DIVVY_RELEASE"] == "20566477"
-
-
-def only_before_0_5(test):
-    """The test is of a feature that 0.4.0 lacks."""
-    return test if BEFORE_0_5 else None
 
 
 def only_before_0_6(test):
@@ -25,168 +21,119 @@ def only_before_0_6(test):
     return test if BEFORE_0_6 else None
 
 
-def switch_to(divvy, programs):
-    divvy.stop()
-    if programs == OLD:
-        shutil.rmtree(divvy.root / "run/divvy/records")
+def install(divvy, programs):
     divvy.programs, divvy.client = programs, programs / "divvy"
-    divvy.start()
+
+
+def restore_the_upgrades_copy(divvy):
+    copy = max((divvy.root / "var/lib/divvy/backup").glob("divvy.db.*"))
+    divvy.run("backup", "restore", "--yes", copy)
+
+
+class Work:
+    """Jobs that count their starts, and run until they are given an exit status."""
+
+    def __init__(self, box):
+        self.divvy, self.folder = box.divvy, box.folder
+
+    def submit(self, name, *options):
+        script = "echo >>$0.starts; until [ -s $0.status ]; do sleep 0.1; done; exit $(cat $0.status)"
+        return self.divvy.submit(*options, "--mem", "50M", "--cpus", "0.1", *QUIET, "--", "sh", "-c", script, name)
+
+    def start(self, name, *options):
+        job = self.submit(name, *options)
+        self.divvy.wait_state(job, "running")
+        return job
+
+    def end(self, name, job, status=0):
+        (self.folder / f"{name}.status").write_text(str(status))
+        assert self.divvy.wait(job)["exit_status"] == status
+        assert (self.folder / f"{name}.starts").read_text() == "\n"
 
 
 @pytest.mark.root
-def test_the_release_takes_over_todays_jobs(box):
-    """One runs, one ends and leaves a process while no divvyd runs, and one waits for its directory."""
-    divvy, home = box.divvy, box.folder / "home"
-    box.machine.up("a100-80gb:2")
+def test_an_upgrade_and_the_guides_downgrade_while_work_runs(box):
+    divvy, work, port = box.divvy, Work(box), free_port()
+    box.machine.up("a100-80gb:4")
     divvy.configure(CONFIG)
+    install(divvy, OLD)
     divvy.start()
-    home.mkdir()
-    stuck = divvy.submit("--hold", *QUIET, "--", "true", cwd=home)
-    home.rmdir()
-    divvy.run("release", stuck)
-    harness.until(lambda: divvy.show(stuck)["reason_code"] == "start_failed", "it waits for its directory")
-    waits = "sh", "-c", "until [ -e $0 ]; do sleep 0.1; done; sleep 1000 & exit 3"
-    ended, running = (divvy.submit("--gpus", "1", *QUIET, "--", *waits, name) for name in ("first", "second"))
-    for job in ended, running:
-        divvy.wait_state(job, "running")
+    service = Services(divvy).apply(gpus=1, listen=port)
+    replica = service.wait_ready(1)[0]["job"]
+    divvy.run("book", "--gpus", "1", "--from", "now+24h", "--time", "1h")
+    lasting, failing = work.start("lasting", "--gpus", "1", "--time", "1h"), work.start("failing")
+    started_between = work.submit("started-between", "--dependency", f"afternotok:{failing}")
+    ran_between, waiting = work.submit("ran-between", "--hold"), work.submit("waiting", "-d", f"afterok:{lasting}")
+
+    def lasting_state():
+        bookings = [(one["id"], one["from_wall_us"]) for one in divvy.json("book", "list")["bookings"]]
+        job = divvy.show(lasting)
+        assert bookings and request(port).json()["job"] == replica == service.wait_ready(1)[0]["job"]
+        return bookings, job["state"], job["attempt"], job["start_wall_us"], divvy.show(waiting)["state"]
+
+    before = lasting_state()
     divvy.stop()
-    home.mkdir()
-    (box.folder / "first").touch()
-    harness.until((divvy.root / f"var/lib/divvy/jobs/{ended}.1/exit").exists, "the first has ended")
-    switch_to(divvy, OLD)
-    assert divvy.show(running)["state"] == "running"
-    (box.folder / "second").touch()
-    assert [divvy.wait(job)["exit_status"] for job in (stuck, ended, running)] == [0, 3, 3]
-
-
-@only_before_0_5
-def test_the_release_waits_for_the_whole_array_of_an_aftercorr(divvy, box):
-    good, bad = (divvy.submit("--hold", "--array", "0-2", *QUIET, "--", "true") for _ in range(2))
-    after_good, after_bad, freed = (divvy.submit("--array", "0-2", "-d", f"aftercorr:{array}", *QUIET, "--", "true")
-                                    for array in (good, bad, bad))
-    divvy.run("cancel", f"{bad}_0")
-    divvy.wait(freed)
-    switch_to(divvy, OLD)
-    divvy.run("backup", "create", box.folder / "copy.db")
-    divvy.run("release", f"{good}_0", f"{bad}_1")
-    divvy.run("wait", f"{good}_0", f"{bad}_1")
-    assert [divvy.show(job)["state"] for job in (after_good, after_bad + 1)] == ["pending"] * 2
-    divvy.run("release", good)
-    divvy.run("wait", after_good)
-    divvy.run("change", freed, "--dependency", f"afterany:{good}")
-    assert divvy.wait(freed + 2)["state"] == "completed"
-
-    switch_to(divvy, harness.PROGRAMS)
-    assert (divvy.wait(after_bad + 1)["state"], divvy.show(after_bad + 2)["state"]) == ("completed", "pending")
-
-
-@only_before_0_5
-def test_the_release_ignores_a_limit_on_failures(divvy, box):
-    sweep = divvy.submit("--array", "0-3%1", "--max-failures", 1, *QUIET, "--", "false")
-    harness.until(lambda: divvy.show(sweep + 3)["hold"], "the sweep is held")
-    switch_to(divvy, OLD)
-    divvy.run("backup", "create", box.folder / "copy.db")
-    assert divvy.show(sweep + 3)["hold"]
-    divvy.run("release", sweep)
-    assert [divvy.wait(sweep + task)["exit_status"] for task in range(4)] == [1] * 4
-
-
-def test_the_release_leaves_results_in_a_snapshot(divvy, box):
-    project = box.folder / "project"
-    harness.run("git", "init", project)
-    (project / "train.sh").write_text("until [ -e $2 ]; do sleep 0.1; done; touch $1\n")
-    harness.run("git", "-C", project, "add", "train.sh")
-    running, pending = (divvy.submit("--snapshot", "--hold", *QUIET, "--", "sh", "train.sh", name, box.folder / "go", cwd=project)
-                        for name in ("first", "second"))
-    divvy.run("release", running)
-    divvy.wait_state(running, "running")
-    switch_to(divvy, OLD)
-    (box.folder / "go").touch()
-    divvy.run("wait", running)
-    divvy.run("release", pending)
-    divvy.run("wait", pending)
-    assert ((project / "first").exists(), (project / "second").exists()) == (True, not BEFORE_0_5)
-    assert pathlib.Path(divvy.show(pending)["cwd"], "second").exists()
-
-
-@only_before_0_5
-def test_the_release_keeps_the_limit_of_a_job_without_time(box):
-    divvy, week_us = box.divvy, 7 * 86400 * 10**6
-    box.machine.up("a100-80gb")
-    divvy.configure(CONFIG + "soft_defaults: on\ndefault_time: 1d\nmax_time: 7d\n")
+    install(divvy, harness.PROGRAMS)
     divvy.start()
-    jobs = [divvy.submit("--gpus", "1", *QUIET, "--", "sleep", "600") for _ in range(2)]
-    divvy.wait_state(jobs[0], "running")
-    switch_to(divvy, OLD)
-    for job in jobs:
-        assert divvy.wait_state(job, "running")["limit_us"] == week_us
-        divvy.run("cancel", job)
+    assert lasting_state() == before
+    assert divvy.show(waiting)["hold"] is None
+    work.end("failing", failing, 3)
+    divvy.run("release", ran_between)
+    work.end("ran-between", ran_between)
+    divvy.wait_state(started_between, "running")
+    newer, lost = work.start("newer"), work.submit("lost", "--hold")
+    divvy.run("lease", "gpu3", "--time", "1h")
+    leases = [one["id"] for one in divvy.json("lease", "list")["leases"]]
 
-
-@only_before_0_5
-def test_the_release_waits_for_no_directory_or_rerun(divvy, box):
-    home = box.folder / "home"
-    home.mkdir()
-    stuck = divvy.submit("--hold", *QUIET, "--", "true", cwd=home)
-    home.rmdir()
-    divvy.run("release", stuck)
-    harness.until(lambda: divvy.show(stuck)["reason_code"] == "start_failed", "it waits for its directory")
-    failed = divvy.submit(*QUIET, "--", "false")
-    divvy.wait(failed)
-    divvy.submit("--again", failed, "--begin", "now+2h")
-    dependent = divvy.submit("-d", f"afterok:{failed}", *QUIET, "--", "true")
-    assert divvy.show(dependent)["state"] == "pending"
-    switch_to(divvy, OLD)
-    assert [divvy.wait(job)["state"] for job in (stuck, dependent)] == ["failed", "cancelled"]
-
-
-def test_the_release_reads_frozen_jobs(divvy, box):
-    project = Project(divvy, box.folder / "project")
-    project.commit({"base.yaml": "submitted"})
-    ended, pending, held = (project.hold("--", "cat", "base.yaml") for _ in range(3))
-    running = project.hold_script("touch ../running; until [ -e ../go ]; do sleep 0.1; done; cat base.yaml")
-    plain = divvy.submit("--hold", "--", "echo", "plain")
-    project.finish(ended)
-    divvy.run("release", running)
-    harness.until((box.folder / "running").exists, "the job runs")
-    project.write({"base.yaml": "edited"})
-
-    switch_to(divvy, OLD)
-    divvy.run("backup", "create", box.folder / "copy.db")
-    project.write({"../go": ""})
-    outputs = {ended: "submitted", running: "submitted", pending: "edited" if BEFORE_0_6 else "submitted", plain: "plain\n"}
-    for job, output in outputs.items():
-        assert project.finish(job).endswith(output)
-    assert divvy.run("history").stdout.count("completed") == len(outputs)
-
-    switch_to(divvy, harness.PROGRAMS)
-    assert project.finish(held) == project.finish(divvy.submit("--again", ended)) == "submitted"
-
-
-def test_the_release_reads_jobs_that_rule_out_a_slice(box):
-    divvy = box.divvy
-    box.machine.up("a100-80gb")
-    divvy.configure(CONFIG)
+    divvy.stop()
+    restore_the_upgrades_copy(divvy)
+    install(divvy, OLD)
     divvy.start()
-    ended, pending = (divvy.submit("--hold", "--gpus", "1", "--exact", *QUIET, "--", "true") for _ in range(2))
-    divvy.run("release", ended)
-    divvy.wait(ended)
-
-    switch_to(divvy, OLD)
+    assert lasting_state() == before
+    assert [one["id"] for one in divvy.json("lease", "list")["leases"]] == leases
+    assert [divvy.show(job)["exit_status"] for job in (failing, ran_between)] == [3, 0]
+    assert divvy.known_state(lost) is None and divvy.show(waiting)["hold"]
+    divvy.run("release", "--after-restore")
+    for name, job in ("newer", newer), ("started-between", started_between), ("lasting", lasting), ("waiting", waiting):
+        work.end(name, job)
+    assert divvy.submit(*QUIET, "--", "true") > lost
     divvy.run("backup", "create", box.folder / "copy.db")
-    divvy.run("release", pending)
-    assert divvy.wait(pending)["state"] == "completed"
 
-    switch_to(divvy, harness.PROGRAMS)
-    assert divvy.show(divvy.submit("--again", ended))["no_mig"]
+    divvy.stop()
+    install(divvy, harness.PROGRAMS)
+    divvy.start()
+    assert divvy.show(newer)["state"] == "completed" and request(port).json()["job"] == replica
+
+
+def test_a_personal_queue_goes_back_as_its_guide_says(box):
+    divvy, work = box.divvy, Work(box)
+    box.machine.up("rtx4090")
+    install(divvy, OLD)
+    divvy.run("start")
+    running = work.start("running", "--gpus", "1")
+    waiting = work.submit("waiting", "--gpus", "1")
+    install(divvy, harness.PROGRAMS)
+    divvy.run("start")
+    newer = work.start("newer")
+
+    divvy.run("stop")
+    copy = next(one["file"] for one in divvy.json("backup")["backups"] if one["kind"] == "migration")
+    divvy.run("backup", "restore", "--yes", copy)
+    install(divvy, OLD)
+    divvy.run("start")
+    divvy.run("release", "--after-restore")
+    for name, job in ("newer", newer), ("running", running), ("waiting", waiting):
+        work.end(name, job)
 
 
 @only_before_0_6
-def test_the_released_daemon_refuses_to_freeze(divvy, box):
+def test_the_released_daemon_refuses_to_freeze(box):
+    divvy = box.divvy
+    box.machine.up("a100-80gb")
+    divvy.programs = OLD
+    divvy.start()
     project = Project(divvy, box.folder / "project")
     project.commit({"train.sh": "false", "jobs": "-- sh train.sh\n"})
-    switch_to(divvy, OLD)
-    divvy.client = harness.PROGRAMS / "divvy"
     divvy.run("submit", "--batch", "jobs", cwd=project.path)
     divvy.wait(1)
     for words in "-- sh train.sh", "--batch jobs", "--again 1", "--again 1 --failed", "--again 1 --sweep":

@@ -21,9 +21,7 @@ int backup_check_space(struct store *s, const char *backups, struct err *e)
 {
     int64_t bytes = 0;
     AUTO(text) struct text size = TEXT_INIT;
-    int r = db_number(s->db, s->path,
-                      "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size",
-                      &bytes, e);
+    int r = db_number(s->db, s->path, DB_SIZE_SQL, &bytes, e);
     uint64_t needed = 2 * (uint64_t)bytes + MARGIN_BYTES;
     if (r < 0 || disk_space_of(backups).free_bytes >= needed)
         return r;

@@ -21,6 +21,8 @@
 #include "daemon/store/recovery/restored_ids.h"
 #include "daemon/store/store.h"
 
+#define DB_SIZE_SQL "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"
+
 enum store_tx { TX_NONE = 0, TX_OPEN, TX_ABORTED };
 
 struct store {

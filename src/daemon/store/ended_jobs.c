@@ -18,8 +18,10 @@ static int check_version(struct store *s, struct err *e)
     int r = db_number(s->db, s->path, "PRAGMA user_version", &version, e);
     if (r < 0 || version == store_version)
         return r;
-    return err_set(e, -EPROTO, "%s has version %" PRId64 ", and this program reads %d", s->path,
-                   version, store_version);
+    return err_set(e, -EPROTO,
+                   "%s has version %" PRId64
+                   ", and this program reads %d; another release was installed, so restart divvyd",
+                   s->path, version, store_version);
 }
 
 /* SQLite neither locks an immutable database nor creates files beside it. */
@@ -73,7 +75,7 @@ static void add_conditions(struct text *sql, const struct ended_jobs_query *q)
     if (q->after_id)
         text_addf(sql, " AND j.id > %" PRIu64, q->after_id);
     if (q->batch_id)
-        text_addf(sql, " AND j.facts GLOB '*\"batch_id\":%" PRIu64 "[,}]*'", q->batch_id);
+        text_addf(sql, " AND j.batch_id = %" PRIu64, q->batch_id);
     if (q->by_uid)
         text_addf(sql, " AND j.uid = %u", (unsigned int)q->uid);
     if (q->user)
@@ -131,8 +133,10 @@ int store_submitted_spec_json(struct store *s, uint64_t id, json_t **ret, struct
     int r = query_next(&q, e);
     if (r == 0)
         return err_set(e, -ENOENT, "there is no job %" PRIu64, id);
-    if (r > 0)
-        r = job_rows_read_spec(query_text(&q), ret, e);
+    if (r < 0)
+        return r;
+    const char *text = query_text(&q);
+    r = json_parse(text, strlen(text), "job", ret, e);
     if (r == 0)
         (void)json_object_del(*ret, "script"); /* it is large, and may be absent */
     return r;

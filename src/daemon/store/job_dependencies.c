@@ -10,61 +10,8 @@
 #include "core/job/job_array.h"
 #include "daemon/store/job_rows.h"
 
-static bool has_aftercorr(const char *depend)
-{
-    return strstr(depend, "aftercorr") != NULL;
-}
-
-static char *without_aftercorr(const char *depend)
-{
-    AUTO(depend_list) struct depend_list l = { .items = NULL };
-    AUTO(text) struct text t = TEXT_INIT;
-    if (!has_aftercorr(depend) || depend_parse(depend, &l, NULL) < 0)
-        return text_dup(depend);
-    for (size_t i = 0; i < l.count; i++)
-        if (l.items[i].kind == DEPEND_AFTERCORR)
-            l.items[i].kind = DEPEND_AFTEROK;
-    depend_list_add_text(&t, &l);
-    return text_take(&t);
-}
-
-/* Restores only one item, because the job may also have a real afterok on the same array. */
-static void restore_item(struct depend_list *unmet, const struct depend *submitted)
-{
-    for (size_t i = 0; i < unmet->count; i++) {
-        struct depend *item = &unmet->items[i];
-        bool same_jobs = item->id == submitted->id && item->index == submitted->index;
-        if (same_jobs && item->kind == DEPEND_AFTEROK) {
-            item->kind = DEPEND_AFTERCORR;
-            return;
-        }
-    }
-}
-
-/* The row then borrows `depend`. With a damaged spec, it stays as 0.4.0 would read it. */
-static void restore_aftercorr(struct store *s, struct dependency_row *row, struct text *depend)
-{
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
-    AUTO(depend_list) struct depend_list submitted = { .items = NULL };
-    AUTO(depend_list) struct depend_list unmet = { .items = NULL };
-    if (has_aftercorr(row->depend) || depend_parse(row->depend, &unmet, NULL) < 0)
-        return;
-    if (store_job_spec(s, row->id, &spec, NULL) < 0 || !spec.dependency)
-        return;
-    if (depend_parse(spec.dependency, &submitted, NULL) < 0)
-        return;
-    for (size_t i = 0; i < submitted.count; i++)
-        if (submitted.items[i].kind == DEPEND_AFTERCORR)
-            restore_item(&unmet, &submitted.items[i]);
-    depend_list_add_text(depend, &unmet);
-    row->depend = depend->buf;
-    row->keep_invalid = spec.keep_invalid;
-}
-
 int store_set_dependencies(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
 {
-    const char *depend = spec->dependency ? spec->dependency : "";
-    auto_free char *stored = without_aftercorr(depend);
     AUTO(query) struct query q = { 0 };
     query_open(
         &q, s,
@@ -73,26 +20,22 @@ int store_set_dependencies(struct store *s, uint64_t id, const struct job_spec *
         " keep_invalid = excluded.keep_invalid");
     query_bind_u64(&q, id);
     query_bind_text(&q, spec->array ? spec->array : "");
-    query_bind_text(&q, stored);
-    query_bind_int(&q, spec->keep_invalid || has_aftercorr(depend));
+    query_bind_text(&q, spec->dependency ? spec->dependency : "");
+    query_bind_int(&q, spec->keep_invalid);
     int r = query_write(&q, e);
     return r < 0 ? r : 0;
 }
 
 int store_set_unmet_dependency(struct store *s, uint64_t id, const char *depend, struct err *e)
 {
-    auto_free char *stored = without_aftercorr(depend);
     AUTO(query) struct query q = { 0 };
-    query_open(&q, s,
-               "UPDATE waits SET depend = ?, keep_invalid = max(keep_invalid, ?) WHERE job_id = ?");
-    query_bind_text(&q, stored);
-    query_bind_int(&q, has_aftercorr(depend));
+    query_open(&q, s, "UPDATE waits SET depend = ? WHERE job_id = ?");
+    query_bind_text(&q, depend);
     query_bind_u64(&q, id);
     return query_write_one(&q, e, "such dependency");
 }
 
-static int walk_dependencies(struct store *s, struct query *q, store_dependency_fn fn, void *arg,
-                             struct err *e)
+static int walk_dependencies(struct query *q, store_dependency_fn fn, void *arg, struct err *e)
 {
     int r;
     while ((r = query_next(q, e)) > 0) {
@@ -100,9 +43,6 @@ static int walk_dependencies(struct store *s, struct query *q, store_dependency_
         row.array = query_text(q);
         row.depend = query_text(q);
         row.keep_invalid = query_int(q) != 0;
-        AUTO(text) struct text depend = TEXT_INIT;
-        if (row.keep_invalid)
-            restore_aftercorr(s, &row, &depend);
         r = fn(&row, arg);
         if (r != 0)
             break;
@@ -117,7 +57,7 @@ int store_each_dependency(struct store *s, store_dependency_fn fn, void *arg, st
                "SELECT job_id, array, depend, keep_invalid FROM waits WHERE job_id IN"
                " (SELECT coalesce(array_id, id) FROM jobs WHERE ended_wall_us IS NULL)"
                " ORDER BY job_id");
-    return walk_dependencies(s, &q, fn, arg, e);
+    return walk_dependencies(&q, fn, arg, e);
 }
 
 int store_each_cancelled_dependent(struct store *s, uid_t uid, store_dependency_fn fn, void *arg,
@@ -129,7 +69,7 @@ int store_each_cancelled_dependent(struct store *s, uid_t uid, store_dependency_
                " (SELECT 1 FROM jobs WHERE (id = job_id OR array_id = job_id) AND +uid = ?"
                " AND state = 'cancelled') ORDER BY job_id");
     query_bind_int(&q, uid);
-    return walk_dependencies(s, &q, fn, arg, e);
+    return walk_dependencies(&q, fn, arg, e);
 }
 
 int store_array_indices(struct store *s, uint64_t id, char **ret, struct err *e)
@@ -171,7 +111,7 @@ static int read_counts(struct query *q, struct depend_counts *ret, struct err *e
 }
 
 #define WHERE_TASK " WHERE array_id = ? AND array_index = ?"
-#define WHERE_BATCH " WHERE uid = ?1 AND id >= ?2 AND facts GLOB '*\"batch_id\":' || ?2 || '[,}]*'"
+#define WHERE_BATCH " WHERE batch_id = ?"
 #define WHERE_ALL " WHERE ((id = ?1 AND array_id IS NOT id) OR array_id = ?1)"
 
 static void bind_named(struct query *q, const struct depend *d)
@@ -198,7 +138,6 @@ int store_sweep_counts(struct store *s, const struct job_attrs *job, struct depe
     if (!job->batch_id)
         return store_depend_counts(s, &all, ret, e);
     query_open(&q, s, SELECT_COUNTS WHERE_BATCH);
-    query_bind_int(&q, job->uid);
     query_bind_u64(&q, job->batch_id);
     return read_counts(&q, ret, e);
 }
@@ -214,7 +153,9 @@ int store_last_job_id(struct store *s, uint64_t *ret, struct err *e)
 
 /* ---- reruns ---- */
 
-#define SELECT_RUN "SELECT id, array_id, array_index, hold <> '', state, facts FROM jobs"
+#define SELECT_RUN                                                                                 \
+    "SELECT id, array_id, array_index, batch_id, copy_of, rerun_id, hold <> '', state, facts "     \
+    "FROM jobs"
 #define AND_FAILED " AND ended_wall_us IS NOT NULL AND state <> 'completed' ORDER BY id"
 
 void job_runs_done(struct job_runs *l)
@@ -238,13 +179,13 @@ static int read_run(struct query *q, struct job_run *ret, struct err *e)
     struct job_run run = { .id = query_u64(q) };
     run.array_id = query_u64(q);
     run.array_index = (uint32_t)query_int(q);
+    run.batch_id = query_u64(q);
+    run.copy_of = query_u64(q);
+    run.rerun_id = query_u64(q);
     run.held = query_int(q) != 0;
     if (job_state_parse(query_text(q), &run.state) < 0 ||
         job_rows_read_attrs(query_text(q), &facts, &why, NULL) < 0)
         return err_set(e, -EILSEQ, "the store's row of job %" PRIu64 " is damaged", run.id);
-    run.batch_id = facts.batch_id;
-    run.copy_of = facts.copy_of;
-    run.rerun_id = facts.rerun_id;
     run.lost_dependency = run.state == JOB_CANCELLED && says_never(why);
     *ret = run;
     return 0;
@@ -304,7 +245,6 @@ int store_sweep_latest_of_failed(struct store *s, const struct job_attrs *job, s
     if (!job->batch_id)
         return store_latest_of_failed(s, &all, l, e);
     query_open(&q, s, SELECT_RUN WHERE_BATCH AND_FAILED);
-    query_bind_int(&q, job->uid);
     query_bind_u64(&q, job->batch_id);
     return add_latest_runs(s, &q, l, e);
 }
@@ -317,23 +257,13 @@ struct job_rerun store_rerun_of(struct store *s, const struct job_attrs *job)
     return (struct job_rerun){ .id = run.id, .state = run.state };
 }
 
-static int read_facts(struct store *s, uint64_t id, struct job_attrs *ret, json_t **ret_why,
-                      struct err *e)
-{
-    AUTO(query) struct query q = { 0 };
-    query_open(&q, s, "SELECT facts FROM jobs WHERE id = ?");
-    query_bind_u64(&q, id);
-    int r = query_next(&q, e);
-    return r <= 0 ? r : job_rows_read_attrs(query_text(&q), ret, ret_why, e);
-}
-
 static int set_rerun(struct store *s, uint64_t id, uint64_t rerun_id, struct err *e)
 {
-    struct job_attrs facts = { .id = id };
-    auto_json json_t *why = NULL;
-    int r = read_facts(s, id, &facts, &why, e);
-    facts.rerun_id = rerun_id;
-    return r < 0 ? r : store_set_why(s, &facts, why, e);
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s, "UPDATE jobs SET rerun_id = ? WHERE id = ?");
+    query_bind_u64(&q, rerun_id);
+    query_bind_u64(&q, id);
+    return query_write_one(&q, e, "such job");
 }
 
 int store_link_reruns(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)

@@ -7,10 +7,6 @@
  *
  * A job that did not complete and was resubmitted has the copy's ID as its `rerun_id`. The end of
  * that chain is the job's latest run.
- *
- * 0.4.0 does not start if a row has `aftercorr`. The row therefore has `afterok` and keep_invalid,
- * with which that release neither starts a task too early nor cancels one. Readers get the real
- * values, which are in the job's spec.
  */
 #ifndef DIVVY_DAEMON_STORE_JOB_DEPENDENCIES_H
 #define DIVVY_DAEMON_STORE_JOB_DEPENDENCIES_H

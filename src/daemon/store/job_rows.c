@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "core/job/job_field_table.h"
 #include "core/job/job_json.h"
+#include "core/job/request_json.h"
 
 /* ---- JSON and enum columns ------------------------------------------------- */
 
@@ -17,8 +18,10 @@ static json_t *parse(const char *text, const char *what, struct err *e)
     return json_parse(text, strlen(text), what, &json, e) < 0 ? NULL : json;
 }
 
-int job_rows_damaged(struct err *e, uint64_t id)
+int job_rows_unreadable(int code, uint64_t id, struct err *e)
 {
+    if (code == -EPROTO)
+        return err_wrap(e, code, "job %" PRIu64 " was written by a newer release of Divvy", id);
     return err_wrap(e, -EILSEQ, "the store's row of job %" PRIu64, id);
 }
 
@@ -60,7 +63,8 @@ char *job_rows_attrs(const struct job_attrs *f, json_t *why)
     "j.mem_bytes, j.cpu_milli, j.state, "                                                          \
     "j.verdict,"                                                                                   \
     " j.reason, j.submit_wall_us, j.begin_wall_us, j.deadline_wall_us, j.ended_wall_us, j.hold,"   \
-    " j.attached, j.expected_wall_us, j.requeue, j.tells, j.array_id, j.array_index, j.facts,"     \
+    " j.attached, j.expected_wall_us, j.requeue, j.tells, j.array_id, j.array_index,"              \
+    " j.batch_id, j.copy_of, j.rerun_id, j.facts,"                                                 \
     " (SELECT total(x.charge_ppm_us) FROM attempts x WHERE x.job_id = j.id)"
 #define JOBS_WITH_LAST_ATTEMPT                                                                     \
     "SELECT " JOB_COLUMNS ", " ATTEMPT_COLUMNS " FROM jobs j"                                      \
@@ -97,7 +101,7 @@ static int read_attempt(struct query *q, uint64_t id, struct attempt_row *a, str
     a->ended_wall_us = query_int(q);
     int r = read_state(query_text(q), &a->outcome, id, e);
     if (r == 0 && read_exit(query_text(q), &a->exit, e) < 0)
-        r = job_rows_damaged(e, id);
+        r = job_rows_unreadable(-EILSEQ, id, e);
     a->charge_ppm_us = query_u64(q);
     a->samples.mem_peak_bytes = query_u64(q);
     a->samples.load_sum = query_u64(q);
@@ -110,14 +114,19 @@ static int read_attempt(struct query *q, uint64_t id, struct attempt_row *a, str
     a->fault.boot_us = query_int(q);
     a->fault.xid = query_u64(q);
     if (r == 0 && read_placement(place, &a->place, e) < 0)
-        r = job_rows_damaged(e, id);
+        r = job_rows_unreadable(-EILSEQ, id, e);
     return r;
 }
 
-static int read_request(const char *text, struct request *ret, struct err *e)
+int job_rows_read_request(const char *text, struct request *ret, struct err *e)
 {
+    struct request known_part = { .count = 0 };
     auto_json json_t *json = parse(text, "request", e);
-    return json ? request_from_json(json, ret, e) : -EILSEQ;
+    if (!json)
+        return -EILSEQ;
+    if (request_from_json(json, ret, e) == 0)
+        return 0;
+    return request_from_json_lenient(json, &known_part, NULL) == 0 ? -EPROTO : -EILSEQ;
 }
 
 int job_rows_read_attrs(const char *text, struct job_attrs *ret, json_t **ret_why, struct err *e)
@@ -162,18 +171,23 @@ static int read_job(struct query *q, struct job_row *j, struct err *e)
     j->deadline_wall_us = query_int(q);
     j->ended_wall_us = query_int(q);
     if (job_hold_parse(query_text(q), &j->hold) < 0)
-        return job_rows_damaged(e, j->id);
+        return job_rows_unreadable(-EILSEQ, j->id, e);
     j->attached = query_int(q) != 0;
     j->expected_wall_us = query_int(q);
     j->requeue = query_int(q) != 0;
     j->notify_flags = (int)query_int(q);
     j->array_id = query_u64(q);
     j->array_index = (uint32_t)query_int(q);
+    j->batch_id = query_u64(q);
+    j->copy_of = query_u64(q);
+    j->rerun_id = query_u64(q);
     const char *facts = query_text(q);
     j->charged_ppm_us = (uint64_t)query_real(q);
-    if (j->id == 0 || j->id > INT64_MAX || read_request(request, &j->request, e) < 0 ||
-        job_rows_read_attrs(facts, &j->facts, &j->why, e) < 0)
-        return job_rows_damaged(e, j->id);
+    r = j->id ? job_rows_read_request(request, &j->request, e) : -EILSEQ;
+    if (r == 0)
+        r = job_rows_read_attrs(facts, &j->facts, &j->why, e);
+    if (r < 0)
+        return job_rows_unreadable(r, j->id, e);
     return read_attempt(q, j->id, &j->last, e);
 }
 

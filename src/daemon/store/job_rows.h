@@ -16,8 +16,11 @@ extern const char job_rows_select[];
 /* Calls `fn` for each row of `q` until it returns non-zero. */
 int job_rows_walk(struct query *q, store_job_fn fn, void *arg, struct err *e);
 
-/* Adds the job's ID to the error of a row that cannot be decoded, and returns -EILSEQ. */
-int job_rows_damaged(struct err *e, uint64_t id);
+/*
+ * Adds the job's ID to the error of a row that cannot be decoded. The code -EPROTO stands for an
+ * unknown field, which a newer release has written, and is returned. Any other becomes -EILSEQ.
+ */
+int job_rows_unreadable(int code, uint64_t id, struct err *e);
 
 /* The value of a column for a verdict or an outcome: NULL for JOB_PENDING. */
 const char *job_rows_state_or_null(enum job_state state);
@@ -33,14 +36,8 @@ void job_rows_add_states(struct text *sql, uint32_t states);
 char *job_rows_attrs(const struct job_attrs *f, json_t *why);
 int job_rows_read_attrs(const char *text, struct job_attrs *ret, json_t **ret_why, struct err *e);
 
-/*
- * Encode and decode the column `spec`; the caller frees the result. Releases take an unknown key
- * there for damage, so max_failures, which 0.4.0 lacks, is stored only in `facts`. freeze and
- * no_mig, which 0.5.0 lacks, are stored under the key "env": releases accept that key and discard
- * its value, because the environment has its own table. -EINVAL: the text is not JSON.
- */
-char *job_rows_spec(const struct job_spec *spec);
-int job_rows_read_spec(const char *text, json_t **ret, struct err *e);
+/* Decodes the column `request`. -EPROTO: it has an unknown field. -EILSEQ: it is damaged. */
+int job_rows_read_request(const char *text, struct request *ret, struct err *e);
 
 /* Inserts the spec of a new job or array. `environment` comes from environment_intern, or is 0. */
 int job_rows_insert_spec(struct store *s, uint64_t id, const struct job_submitter *who,

@@ -12,47 +12,10 @@
 #include "daemon/store/job_environment.h"
 #include "daemon/store/job_rows.h"
 
-#define STORED_FREEZE "freeze="
-#define STORED_NO_MIG "no_mig=1"
-
-char *job_rows_spec(const struct job_spec *spec)
-{
-    struct job_spec borrowed = *spec;
-    borrowed.max_failures = 0;
-    borrowed.freeze = NULL;
-    borrowed.request.no_mig = false;
-    json_t *j = job_spec_to_json(&borrowed, false);
-    auto_json json_t *newer_fields = json_array();
-    if (spec->freeze)
-        json_add(newer_fields, json_pack("s+", STORED_FREEZE, spec->freeze));
-    if (spec->request.no_mig)
-        json_add(newer_fields, json_string(STORED_NO_MIG));
-    if (json_array_size(newer_fields))
-        json_put(j, "env", take_ptr(newer_fields));
-    return db_json(j);
-}
-
-int job_rows_read_spec(const char *text, json_t **ret, struct err *e)
-{
-    int r = json_parse(text, strlen(text), "job", ret, e);
-    if (r < 0)
-        return r;
-    const json_t *newer_fields = json_object_get(*ret, "env");
-    const char *entry;
-    for (size_t i = 0; (entry = json_string_value(json_array_get(newer_fields, i))); i++) {
-        if (text_starts(entry, STORED_FREEZE))
-            json_put_text(*ret, "freeze", entry + strlen(STORED_FREEZE));
-        else if (text_same(entry, STORED_NO_MIG))
-            json_put_bool(*ret, "no_mig", true);
-    }
-    (void)json_object_del(*ret, "env"); /* it may be absent */
-    return 0;
-}
-
 int job_rows_insert_spec(struct store *s, uint64_t id, const struct job_submitter *who,
                          const struct job_spec *spec, int64_t environment, struct err *e)
 {
-    auto_free char *json = job_rows_spec(spec);
+    auto_free char *json = db_json(job_spec_to_json(spec, false));
     AUTO(text) struct text groups = TEXT_INIT;
     for (size_t i = 0; i < who->group_count && i < STORE_GROUPS_MAX; i++)
         text_addf(&groups, i ? " %u" : "%u", (unsigned int)who->groups[i]);
@@ -71,15 +34,19 @@ int job_rows_insert_spec(struct store *s, uint64_t id, const struct job_submitte
 static int read_spec(const char *text, struct job_spec *ret, struct err *e)
 {
     auto_json json_t *json = NULL;
-    return job_rows_read_spec(text, &json, e) < 0 ? -EILSEQ : job_spec_from_json(json, ret, e);
+    AUTO(job_spec) struct job_spec known_part = { .name = NULL };
+    if (json_parse(text, strlen(text), "job", &json, e) < 0)
+        return -EILSEQ;
+    if (job_spec_from_json(json, ret, e) == 0)
+        return 0;
+    return job_spec_from_json_lenient(json, &known_part, NULL) == 0 ? -EPROTO : -EILSEQ;
 }
 
-static void read_facts(const char *facts, struct job_spec *spec)
+static void read_choices(const char *facts, struct job_spec *spec)
 {
     struct job_attrs attrs = { .id = 0 };
     auto_json json_t *why = NULL;
     (void)job_rows_read_attrs(facts, &attrs, &why, NULL); /* readers of that row report damage */
-    spec->max_failures = attrs.max_failures;
     spec->account_choice = attrs.account_choice;
     spec->qos_choice = attrs.qos_choice;
 }
@@ -102,13 +69,14 @@ int store_job_spec(struct store *s, uint64_t id, struct job_spec *ret, struct er
     if (r < 0)
         return r;
     struct job_spec spec = { .name = NULL };
-    if (read_spec(query_text(&q), &spec, e) < 0)
-        return job_rows_damaged(e, id);
+    r = read_spec(query_text(&q), &spec, e);
+    if (r < 0)
+        return job_rows_unreadable(r, id, e);
     size_t len = 0;
     const char *env = query_blob(&q, &len);
     strv_free(spec.env);
     spec.env = env ? environment_split(env, len) : NULL;
-    read_facts(query_text(&q), &spec);
+    read_choices(query_text(&q), &spec);
     *ret = spec;
     return 0;
 }

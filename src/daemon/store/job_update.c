@@ -34,7 +34,7 @@ int store_set_attrs(struct store *s, const struct job_attrs *f, int tells, json_
 
 int store_set_spec(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
 {
-    auto_free char *json = job_rows_spec(spec);
+    auto_free char *json = db_json(job_spec_to_json(spec, false));
     AUTO(query) struct query q = { 0 };
     query_open(&q, s, "UPDATE specs SET spec = ? WHERE job_id = ?");
     query_bind_text(&q, json);

@@ -31,9 +31,9 @@ static int insert_job(struct store *s, const struct insert *in, uint64_t *ret_id
         "INSERT INTO jobs (uid, gid, user, account, qos, name, request, limit_us, mem_bytes,"
         " cpu_milli, state, reason,"
         " submit_wall_us, submit_boot_us, submit_boot, begin_wall_us, deadline_wall_us, hold,"
-        " attached, tells, facts, array_id, array_index, id)"
+        " attached, tells, facts, array_id, array_index, batch_id, copy_of, id)"
         " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, nullif(?, 0),"
-        " nullif(?, -1), nullif(?, 0))");
+        " nullif(?, -1), nullif(?, 0), nullif(?, 0), nullif(?, 0))");
     query_bind_int(&q, who->uid);
     query_bind_int(&q, who->gid);
     query_bind_text(&q, who->user);
@@ -57,6 +57,8 @@ static int insert_job(struct store *s, const struct insert *in, uint64_t *ret_id
     query_bind_text(&q, in->facts);
     query_bind_u64(&q, in->array_id);
     query_bind_int(&q, in->index);
+    query_bind_u64(&q, spec->batch_id);
+    query_bind_u64(&q, spec->copy_of);
     query_bind_u64(&q, who->id);
     int r = query_write(&q, e);
     *ret_id = (uint64_t)sqlite3_last_insert_rowid(s->db);

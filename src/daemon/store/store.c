@@ -196,7 +196,7 @@ int store_mark_suspect(struct store *s, struct err *e)
     return fd < 0 || fsync(fd) < 0 ? err_sys(e, "cannot write %s", mark) : 0;
 }
 
-static int open_all(struct store *s, const char *dir, struct err *e)
+static int open_all(struct store *s, const char *dir, store_progress_fn progress, struct err *e)
 {
     int r;
     do {
@@ -223,9 +223,14 @@ static int open_all(struct store *s, const char *dir, struct err *e)
     if (r < 0)
         return r;
     checkpoint_on_close(s, 1);
+    struct migration m = { .db = s->db,
+                           .path = s->path,
+                           .sql = store_migrations,
+                           .to = store_version,
+                           .progress = progress };
     r = configure(s, e);
     if (r == 0)
-        r = migrate(s->db, dir, s->path, store_migrations, store_version, e);
+        r = migrate(&m, dir, e);
     if (r == 0)
         r = restore_detect(s, e);
     if (r == 0)
@@ -238,7 +243,8 @@ static int open_all(struct store *s, const char *dir, struct err *e)
     return r < 0 ? r : 0;
 }
 
-int store_open(const char *dir, const char *boot_id, struct store **ret, struct err *e)
+int store_open(const char *dir, const char *boot_id, store_progress_fn progress, struct store **ret,
+               struct err *e)
 {
     int r = file_mkdirs(dir, 0711, e);
     if (r < 0)
@@ -248,7 +254,7 @@ int store_open(const char *dir, const char *boot_id, struct store **ret, struct 
     s->dir = text_dup(dir);
     s->path = text_fmt("%s/divvy.db", dir);
     memcpy(s->boot_id, boot_id, strnlen(boot_id, BOOT_ID_SIZE - 1));
-    r = open_all(s, dir, e);
+    r = open_all(s, dir, progress, e);
     if (r < 0) {
         store_close(s);
         return r;

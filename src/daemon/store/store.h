@@ -47,19 +47,28 @@
 struct store;
 
 /*
+ * Gets a line for the log at each stage of a migration, and every few seconds in between. Returns
+ * false to abandon the migration.
+ */
+typedef bool (*store_progress_fn)(const char *line);
+
+/*
  * Opens the database in `dir`, creating both if needed. `boot_id` (from clock_boot_id) tags every
  * boot-clock time that is written. Blocks while it checks the file (fully, if at most 16 MiB),
- * backs it up and migrates it, and while a restore replaces it (backups/restore.h).
+ * backs it up and migrates it, and while a restore replaces it (backups/restore.h). `progress` may
+ * be NULL.
  *
  *   -EBUSY   another process has it open; the message has its PID
  *   -EPROTO  it was written by a newer Divvy, or by another program
  *   -EILSEQ  it is damaged
+ *   -EINTR   `progress` has abandoned the migration
  *   -ENOSPC, -EIO, -EACCES …  file system errors
  *
  * A failure leaves at most a lock file and, if a migration failed, a backup. Children do not
  * inherit the lock, so call this after daemonizing, and only once per process.
  */
-int store_open(const char *dir, const char *boot_id, struct store **ret, struct err *e);
+int store_open(const char *dir, const char *boot_id, store_progress_fn progress, struct store **ret,
+               struct err *e);
 
 /*
  * Returns true if store_open skipped the integrity check because of the file's size. The caller

@@ -42,6 +42,10 @@ static char *facts_of(const struct history_row *row)
 {
     json_t *j = json_object();
     job_fields_put(j, &row->facts, JOB_FORM_ROW);
+    if (row->batch_id)
+        json_put_u64(j, "batch_id", row->batch_id);
+    if (row->copy_of)
+        json_put_u64(j, "copy_of", row->copy_of);
     if (row->why)
         json_put(j, "why", json_incref(row->why));
     if (json_object_size(row->task))
@@ -104,6 +108,8 @@ static int read_facts(const char *text, struct history_row *row, struct err *e)
         return -EILSEQ;
     fields_open(&f, j, "facts", e);
     job_fields_get(&f, &row->facts, JOB_FORM_ROW);
+    row->batch_id = fields_u64(&f, "batch_id", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    row->copy_of = fields_u64(&f, "copy_of", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     row->why = json_incref(fields_array(&f, "why", FIELD_OPTIONAL, SIZE_MAX));
     row->task = json_incref(fields_object(&f, "task", FIELD_OPTIONAL));
     if (!row->array_id) {
@@ -115,7 +121,6 @@ static int read_facts(const char *text, struct history_row *row, struct err *e)
 
 static int read_row(struct query *q, struct history_row *row, struct err *e)
 {
-    auto_json json_t *request = NULL;
     auto_json json_t *place = NULL;
     memset(row, 0, sizeof *row);
     row->id = query_u64(q);
@@ -125,11 +130,11 @@ static int read_row(struct query *q, struct history_row *row, struct err *e)
     row->account = query_text(q);
     row->qos = query_text(q);
     row->name = query_text(q);
-    int r = read_json(query_text(q), "a request", &request, e);
+    int r = job_rows_read_request(query_text(q), &row->request, e);
+    if (r == -EPROTO)
+        return job_rows_unreadable(r, row->id, e);
     if (r == 0)
         r = read_json(query_text(q), "a placement", &place, e);
-    if (r == 0)
-        r = request_from_json(request, &row->request, e);
     if (r == 0)
         r = placement_from_json(place, &row->place, e);
     if (r < 0)

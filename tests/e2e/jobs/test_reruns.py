@@ -1,7 +1,5 @@
 """A resubmitted job is the next run of one that failed, and keeps its connections; aftercorr; --max-failures."""
-import contextlib
 import re
-import sqlite3
 
 import pytest
 
@@ -209,19 +207,11 @@ def test_a_changed_limit_on_failures_reaches_copies_and_outlasts_other_changes(d
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("verbatim", [False, True])
-def test_both_options_are_stored_in_a_form_that_the_last_release_reads(divvy, verbatim):
-    """Builds between 0.4.0 and 0.5.0 stored them verbatim."""
+def test_both_options_survive_a_restart(divvy):
     train = divvy.submit("--hold", "--array", "0-2", "--", "true")
     evaluate = divvy.submit("--array", "0-2", "--max-failures", 2, "-d", f"aftercorr:{train}", "--", "true")
     both = divvy.submit("--array", "0-2", "-d", f"afterok:{train},aftercorr:{train}", "--", "true")
     divvy.stop()
-    with contextlib.closing(sqlite3.connect(divvy.root / "var/lib/divvy/divvy.db")) as db, db:
-        assert db.execute(f"SELECT depend, keep_invalid FROM waits WHERE job_id = {evaluate}").fetchone() == (f"afterok:{train}", 1)
-        assert not db.execute("SELECT spec FROM specs WHERE instr(spec, 'max_failures')").fetchall()
-        if verbatim:
-            db.execute(f"UPDATE waits SET depend = 'aftercorr:{train}', keep_invalid = 0 WHERE job_id = {evaluate}")
-            db.execute(f"""UPDATE specs SET spec = '{{"max_failures":2,' || substr(spec, 2) WHERE job_id = {evaluate}""")
     divvy.start()
     divvy.run("release", f"{train}_1")
     assert (divvy.wait(evaluate + 1)["state"], divvy.show(both + 1)["state"]) == ("completed", "pending")

@@ -110,8 +110,8 @@ def test_every_point_was_killed_at(tellings, died):
         pytest.skip("the stories were not told in this run")
     if SAMPLE:  # a single run may take another path and miss its point
         died = {point for story in tellings for point in in_peace(story)}
-    # test_layout_kill.py and test_backup_command.py
-    elsewhere = {name for name in points() if name.startswith(("APPLY_", "BACKUP_"))}
+    # test_layout_kill.py, test_backup_command.py and tests/released/test_migration.py
+    elsewhere = {name for name in points() if name.startswith(("APPLY_", "BACKUP_", "MIGRATE_"))}
     assert sorted(set(points()) - died - elsewhere) == []
 
 

@@ -57,7 +57,7 @@ static void record_result(const struct job *j, json_t *record)
     auto_json json_t *result = jobdir_read_result(dir, &appended);
     if (!result)
         return;
-    if (store_set_result(j->daemon->store, j->id, a->number, &a->exit, result, &e) < 0)
+    if (store_set_result(j->daemon->store, j->id, a->number, result, &e) < 0)
         job_log(j, LOG_ERROR, "cannot record its last line: %s", e.text);
     if (json_object_size(result) && !appended)
         json_put(record, "result", json_incref(result));

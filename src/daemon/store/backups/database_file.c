@@ -88,16 +88,11 @@ static int check_pages(struct store *s, struct err *e)
     return text_same(verdict, "ok") ? 0 : backup_fail_damaged(s->path, verdict, e);
 }
 
-int database_file_begin_trial(struct store *s, struct err *e)
+int database_file_begin_trial(struct store *s, int format, struct err *e)
 {
-    int64_t format = 0;
-    auto_free char *current = text_fmt("PRAGMA user_version = %d", store_version);
-    int r = read_format(s, &format, e);
-    if (r == 0)
-        r = store_begin(s, e);
-    for (int64_t i = format; r == 0 && i < store_version; i++)
-        r = db_run(s->db, s->path, store_migrations[i], e);
-    return r < 0 ? r : db_run(s->db, s->path, current, e);
+    struct migration m = { .db = s->db, .path = s->path, .sql = store_migrations, .to = format };
+    int r = store_begin(s, e);
+    return r < 0 ? r : migrate_in_transaction(&m, e);
 }
 
 int database_file_open_copy(const char *path, const char *name, store_check_fn check,
@@ -113,7 +108,7 @@ int database_file_open_copy(const char *path, const char *name, store_check_fn c
     if (r == 0)
         r = check_pages(s, e);
     if (r == 0)
-        r = database_file_begin_trial(s, e);
+        r = database_file_begin_trial(s, store_version, e);
     if (r == 0)
         r = check(s, e);
     if (r < 0)

@@ -26,8 +26,8 @@ int database_file_open_current(const char *dir, struct store **ret, struct err *
 int database_file_open_copy(const char *path, const char *name, store_check_fn check,
                             struct store **ret, struct err *e);
 
-/* Begins a transaction in which a copy has the current format. End it with store_rollback. */
-int database_file_begin_trial(struct store *s, struct err *e);
+/* Begins a transaction in which a copy has at least `format`. End it with store_rollback. */
+int database_file_begin_trial(struct store *s, int format, struct err *e);
 
 /* Rejects what is visibly no whole SQLite file, with a message that names the cause. */
 int database_file_inspect(const char *path, struct err *e);

@@ -20,6 +20,7 @@
 #define RELEASE_WAIT_MS 30000 /* divvyd looks every 5 s, and requests get 10 s to finish */
 #define RELEASE_POLL_MS 20
 #define READER_WAIT_MS 5000
+#define FORMAT_ALL_EXIT_KINDS 4 /* the first whose releases know each enum exit_kind */
 
 enum lock_byte { BYTE_IN_PROGRESS, BYTE_WAITING };
 
@@ -220,31 +221,67 @@ static int carry_rows(struct store *from, const char *read, struct store *to, co
     " AND typeof(j.ended_wall_us) = 'integer' AND NOT instr(reason, '" RESTORE_LOST_TEXT "')"
 #define SAME_LIVE_JOB " WHERE id = ?1 AND submit_wall_us = ?2 AND ended_wall_us IS NULL"
 
-/* A job that has ended stays ended. Its details are taken only if the copy's reader can parse them. */
+/* How much of the current database a copy can take. */
+enum carry_level {
+    CARRY_STATES,
+    CARRY_ATTEMPTS, /* the database is intact, and the copy's release can parse its attempts */
+    CARRY_ALL,      /* moreover, both have the same format */
+};
+
+/* A job is matched while it is unfinished in the copy, so its state comes last. */
+static const struct {
+    enum carry_level level;
+    const char *read, *write;
+} carried[] = {
+    { CARRY_ATTEMPTS,
+      "SELECT id, submit_wall_us, a.attempt, place, placed_wall_us, started_wall_us,"
+      " a.ended_wall_us, outcome, exit FROM jobs j JOIN attempts a ON job_id = id" HAS_RESULT,
+      "REPLACE INTO attempts (job_id, attempt, place, placed_wall_us, started_wall_us,"
+      " ended_wall_us, outcome, exit, boot, placed_boot_us)"
+      " SELECT id, ?3, ?4, ?5, ?6, ?7, ?8, ?9, submit_boot, 0 FROM jobs" SAME_LIVE_JOB },
+    { CARRY_ATTEMPTS, "SELECT id, submit_wall_us, attempt FROM jobs j" HAS_RESULT,
+      "UPDATE jobs SET attempt = ?3, hold = '',"
+      " facts = iif(json_valid(facts), json_remove(facts, '$.why'), facts)" SAME_LIVE_JOB },
+    { CARRY_ALL, "SELECT id, submit_wall_us, facts, hold FROM jobs j" HAS_RESULT,
+      "UPDATE jobs SET facts = ?3, hold = ?4" SAME_LIVE_JOB },
+    { CARRY_ALL, "SELECT id, submit_wall_us, rerun_id FROM jobs j" HAS_RESULT,
+      "UPDATE jobs SET rerun_id = ?3" SAME_LIVE_JOB },
+    { CARRY_ALL,
+      "SELECT id, submit_wall_us, a.attempt, result FROM jobs j JOIN attempts a ON job_id = "
+      "id" HAS_RESULT,
+      "UPDATE attempts SET result = ?4 WHERE attempt = ?3"
+      " AND job_id = (SELECT id FROM jobs" SAME_LIVE_JOB ")" },
+    { CARRY_STATES,
+      "SELECT id, submit_wall_us, state, reason || '', ended_wall_us FROM jobs j" HAS_RESULT,
+      "UPDATE jobs SET state = ?3, reason = ?4, ended_wall_us = ?5" SAME_LIVE_JOB },
+};
+
+static int64_t format_of(struct store *s)
+{
+    int64_t format = 0;
+    (void)db_number(s->db, s->path, "PRAGMA user_version", &format, NULL); /* 0: not known */
+    return format;
+}
+
+static enum carry_level carry_level_of(const struct restore *r, struct store *current)
+{
+    if (!r->intact || format_of(r->copy) < FORMAT_ALL_EXIT_KINDS)
+        return CARRY_STATES;
+    return format_of(r->copy) == format_of(current) ? CARRY_ALL : CARRY_ATTEMPTS;
+}
+
+/* A job that has ended stays ended. A column that `current` lacks yields no rows. */
 static int carry_results(struct restore *r, struct store *current, struct err *e)
 {
-    static const char *const sql[][2] = {
-        { "SELECT id, submit_wall_us, a.attempt, place, placed_wall_us, started_wall_us,"
-          " a.ended_wall_us, outcome, exit FROM jobs j JOIN attempts a ON job_id = id" HAS_RESULT,
-          "REPLACE INTO attempts (job_id, attempt, place, placed_wall_us, started_wall_us,"
-          " ended_wall_us, outcome, exit, boot, placed_boot_us)"
-          " SELECT id, ?3, ?4, ?5, ?6, ?7, ?8, ?9, submit_boot, 0 FROM jobs" SAME_LIVE_JOB },
-        { "SELECT id, submit_wall_us, attempt, facts, hold FROM jobs j" HAS_RESULT,
-          "UPDATE jobs SET attempt = ?3, facts = ?4, hold = ?5" SAME_LIVE_JOB },
-        { "SELECT id, submit_wall_us, state, reason || '', ended_wall_us FROM jobs j" HAS_RESULT,
-          "UPDATE jobs SET state = ?3, reason = ?4, ended_wall_us = ?5" SAME_LIVE_JOB },
-    };
     static const char finish[] =
         "UPDATE plans SET closed_wall_us = (SELECT ended_wall_us FROM jobs WHERE id = job_id)"
         " WHERE closed_wall_us IS NULL; COMMIT";
     struct store *copy = r->copy;
-    int64_t format = 0;
-    int code = db_number(copy->db, copy->path, "PRAGMA user_version", &format, e);
-    if (code == 0)
-        code = db_run(copy->db, copy->path, "BEGIN", e);
-    bool details = r->intact && format == store_version;
-    for (size_t i = details ? 0 : ARRAY_LEN(sql) - 1; code == 0 && i < ARRAY_LEN(sql); i++)
-        code = carry_rows(current, sql[i][0], copy, sql[i][1], e);
+    enum carry_level level = carry_level_of(r, current);
+    int code = db_run(copy->db, copy->path, "BEGIN", e);
+    for (size_t i = 0; code == 0 && i < ARRAY_LEN(carried); i++)
+        if (carried[i].level <= level)
+            code = carry_rows(current, carried[i].read, copy, carried[i].write, e);
     return code < 0 ? code : db_run(copy->db, copy->path, finish, e);
 }
 

@@ -358,7 +358,7 @@ static bool read_recovered(const struct kind *k, const struct restore_sources *f
 {
     struct err e = ERR_INIT;
     bool applied =
-        k->live && database_file_begin_trial(from->copy, &e) == 0 &&
+        k->live && database_file_begin_trial(from->copy, FORMAT_SERVICES, &e) == 0 &&
         store_import_live_copies(from->copy, from->live_dir, note_deleted, v->deleted, &e) > 0 &&
         k->read(from->copy, v->after) == 0;
     store_rollback(from->copy);

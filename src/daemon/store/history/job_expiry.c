@@ -1,24 +1,17 @@
 #include "daemon/store/history/job_expiry.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/map.h"
 #include "base/text.h"
 #include "daemon/store/db.h"
-#include "daemon/store/history/job_notes.h"
-#include "daemon/store/key_value.h"
-
-/* A batch file is sent in several requests, between which its owner may submit other jobs. */
-#define BATCH_GAP_JOBS 1000
 
 #define SELECT_MEMBER                                                                              \
-    "SELECT id, coalesce(array_id, id), uid, coalesce(ended_wall_us >= ?1, 1), facts FROM jobs"
+    "SELECT id, coalesce(batch_id, array_id, id), batch_id, copy_of, rerun_id,"                    \
+    " coalesce(ended_wall_us >= ?1, 1) FROM jobs"
 
 struct member {
     uint64_t id, sweep_id, batch_id, copy_of, rerun_id;
-    int64_t uid;
     bool is_recent;
 };
 
@@ -55,25 +48,14 @@ static void add_id(struct id_list *l, uint64_t id)
     l->ids[l->count++] = id;
 }
 
-/* Parsing each row would delay the event loop. The JSON is compact, and strings escape quotes. */
-static uint64_t number_after(const char *facts, const char *key)
-{
-    const char *at = strstr(facts, key);
-    return at ? strtoull(at + strlen(key), NULL, 10) : 0;
-}
-
 static struct member read_member(struct query *q)
 {
     struct member m = { .id = query_u64(q) };
     m.sweep_id = query_u64(q);
-    m.uid = query_int(q);
+    m.batch_id = query_u64(q);
+    m.copy_of = query_u64(q);
+    m.rerun_id = query_u64(q);
     m.is_recent = query_int(q) != 0;
-    const char *facts = query_text(q);
-    m.batch_id = number_after(facts, "\"batch_id\":");
-    m.copy_of = number_after(facts, "\"copy_of\":");
-    m.rerun_id = number_after(facts, "\"rerun_id\":");
-    if (m.batch_id)
-        m.sweep_id = m.batch_id;
     return m;
 }
 
@@ -81,23 +63,17 @@ static struct member read_member(struct query *q)
 static int visit_sweep(struct search *s, const struct member *job, struct err *e)
 {
     AUTO(query) struct query q = { 0 };
-    size_t gap = 0;
     int r = 0;
     if (map_get(&s->visited, job->sweep_id))
         return 0;
     map_put(&s->visited, job->sweep_id, s);
     query_open(&q, s->store,
-               job->batch_id ? SELECT_MEMBER " WHERE id >= ?2 AND uid = ?3 ORDER BY id"
+               job->batch_id ? SELECT_MEMBER " WHERE batch_id = ?2"
                              : SELECT_MEMBER " WHERE id = ?2 OR array_id = ?2");
     query_bind_int(&q, s->before_wall_us);
     query_bind_u64(&q, job->sweep_id);
-    if (job->batch_id)
-        query_bind_int(&q, job->uid);
-    while (gap < BATCH_GAP_JOBS && (r = query_next(&q, e)) > 0) {
+    while ((r = query_next(&q, e)) > 0) {
         struct member m = read_member(&q);
-        gap = m.sweep_id == job->sweep_id ? 0 : gap + 1;
-        if (gap)
-            continue;
         if (m.is_recent)
             return 1;
         add_id(&s->linked, m.copy_of);
@@ -159,12 +135,10 @@ static int find_expired(struct store *s, struct now before, uint32_t max, struct
 
 static int delete_job(struct store *s, uint64_t id, struct err *e)
 {
-    auto_free char *notes = text_fmt(STORE_NOTES_PREFIX "%" PRIu64, id);
     AUTO(query) struct query q = { 0 };
     query_open(&q, s, "DELETE FROM jobs WHERE id = ?");
     query_bind_u64(&q, id);
-    int r = query_write(&q, e);
-    return r < 0 ? r : store_delete_meta(s, notes, e);
+    return query_write(&q, e);
 }
 
 int job_expiry_prune(struct store *s, struct now before, uint32_t max, struct err *e)

@@ -9,7 +9,7 @@
 
 #include "daemon/store/store.h"
 
-/* As store_prune, for jobs and their notes. */
+/* As store_prune, for jobs. */
 int job_expiry_prune(struct store *s, struct now before, uint32_t max, struct err *e);
 
 #endif

@@ -1,16 +1,12 @@
 #include "daemon/store/history/job_results.h"
 
-#include "core/job/job_json.h"
 #include "daemon/store/db.h"
 
-int store_set_result(struct store *s, uint64_t id, uint32_t attempt, const struct job_exit *exit,
-                     json_t *result, struct err *e)
+int store_set_result(struct store *s, uint64_t id, uint32_t attempt, json_t *result, struct err *e)
 {
-    json_t *j = exit_to_json(exit);
-    json_put(j, "result", json_incref(result));
-    auto_free char *text = db_json(j);
+    auto_free char *text = db_json(json_incref(result));
     AUTO(query) struct query q = { 0 };
-    query_open(&q, s, "UPDATE attempts SET exit = ? WHERE job_id = ? AND attempt = ?");
+    query_open(&q, s, "UPDATE attempts SET result = ? WHERE job_id = ? AND attempt = ?");
     query_bind_text(&q, text);
     query_bind_u64(&q, id);
     query_bind_int(&q, attempt);
@@ -20,9 +16,8 @@ int store_set_result(struct store *s, uint64_t id, uint32_t attempt, const struc
 json_t *store_result(struct store *s, uint64_t id, uint32_t attempt)
 {
     AUTO(query) struct query q = { 0 };
-    query_open(&q, s, "SELECT exit FROM attempts WHERE job_id = ? AND attempt = ?");
+    query_open(&q, s, "SELECT result FROM attempts WHERE job_id = ? AND attempt = ?");
     query_bind_u64(&q, id);
     query_bind_int(&q, attempt);
-    auto_json json_t *exit = query_next(&q, NULL) > 0 ? json_loads(query_text(&q), 0, NULL) : NULL;
-    return json_incref(json_object_get(exit, "result"));
+    return query_next(&q, NULL) > 0 ? json_loads(query_text(&q), 0, NULL) : NULL;
 }

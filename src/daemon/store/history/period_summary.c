@@ -7,6 +7,7 @@
 
 #include "base/macros.h"
 #include "core/job/job_json.h"
+#include "core/job/request_json.h"
 #include "daemon/store/db.h"
 #include "daemon/store/history/idle_waiting.h"
 #include "daemon/store/history/unmanaged_sessions.h"
@@ -44,7 +45,7 @@ static const struct parsed *parse(struct cache *c, const char *text, bool is_pla
     if (p || json_parse(text, strlen(text), "an attempt", &j, e) < 0)
         return p;
     if ((is_placement ? placement_from_json(j, &read.place, e)
-                      : request_from_json(j, &read.request, e)) < 0)
+                      : request_from_json_lenient(j, &read.request, e)) < 0)
         return NULL;
     read.text = text_dup(text);
     p = mem_dup(&read, sizeof read);

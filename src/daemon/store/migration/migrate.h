@@ -1,16 +1,21 @@
 /*
- * migrate.h - database schema migrations. Internal to store.
+ * migrate.h - brings a database to the current format. Internal to store.
  *
- * Schema version N is the result of the first N migrations. Migrations are only appended; a
- * released one is never edited. The file is backed up first, and each migration commits together
- * with its version number.
+ * Format N is the result of the first N migrations (schema.h), and is the file's user_version.
+ * migrate saves a copy as DIR/backup/divvy.db.TIME.vN, and then applies all missing migrations in
+ * one transaction. After a kill or a failure, the database therefore has its old format or the new
+ * one, and a copy with such a name is complete. A downgrade restores that copy.
+ *
+ *     struct migration m = { .db = db, .path = path, .sql = store_migrations, .to = store_version };
+ *     migrate_check(db, path, m.to, e);
+ *     migrate(&m, dir, e);
  */
 #ifndef DIVVY_DAEMON_STORE_MIGRATION_MIGRATE_H
 #define DIVVY_DAEMON_STORE_MIGRATION_MIGRATE_H
 
 #include <sqlite3.h>
 
-#include "base/err.h"
+#include "daemon/store/store.h"
 
 #define STORE_APPLICATION_ID 0x44765679 /* "DvVy", in the file's header */
 #define STORE_BACKUPS_KEPT 3
@@ -18,13 +23,23 @@
 extern const char *const store_migrations[];
 extern const int store_version; /* the number of migrations */
 
+struct migration {
+    sqlite3 *db;
+    const char *path;           /* of the database, for messages */
+    const char *const *sql;     /* one entry for each format */
+    int to;                     /* the format to reach */
+    store_progress_fn progress; /* may be NULL */
+};
+
 /*
- * Applies the missing migrations. `dir` is the database's directory, and `path` its file, for
- * messages. An empty database is not backed up. On failure the database stays at the last version
- * that it reached. Call migrate_check first.
+ * `dir` is the database's directory. An empty database is not copied, and reports no progress.
+ * -ENOSPC: the disk lacks room for the copy and the transaction, and gets back the space of both.
+ * -EINTR: `progress` has asked to stop.
  */
-int migrate(sqlite3 *db, const char *dir, const char *path, const char *const *migrations,
-            int count, struct err *e);
+int migrate(const struct migration *m, const char *dir, struct err *e);
+
+/* Only applies the missing migrations, in the caller's transaction. */
+int migrate_in_transaction(const struct migration *m, struct err *e);
 
 /* Read-only check. -EPROTO: the database is newer than `count` or belongs to another program. */
 int migrate_check(sqlite3 *db, const char *path, int count, struct err *e);

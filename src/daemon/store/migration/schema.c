@@ -320,5 +320,5 @@ static const char version_4[] =
     "CREATE INDEX gpu_events_gpu ON gpu_events (gpu, seq);";
 /* clang-format on */
 
-const char *const store_migrations[] = { version_1, version_2, version_3, version_4 };
+const char *const store_migrations[] = { version_1, version_2, version_3, version_4, migration_5 };
 const int store_version = ARRAY_LEN(store_migrations);

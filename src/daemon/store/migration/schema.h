@@ -1,8 +1,19 @@
 /*
- * schema.h - column types for the SQL of migrations. Internal to store.
+ * schema.h - how to write a migration. Internal to store.
+ *
+ * A migration is a string of SQL statements that SQLite 3.34 understands. Migrations are only
+ * appended, and a released one is never edited, so it spells out each stored word.
+ *
+ * A database can have millions of finished jobs. A statement that may change their rows therefore
+ * has two parameters, and runs once for each range of job IDs. This shows progress, and limits the
+ * temporary file in which SQLite keeps the pages that one statement has changed:
+ *
+ *     UPDATE attempts SET result = NULL WHERE job_id BETWEEN ?1 AND ?2;
  */
 #ifndef DIVVY_DAEMON_STORE_MIGRATION_SCHEMA_H
 #define DIVVY_DAEMON_STORE_MIGRATION_SCHEMA_H
+
+#include <sqlite3.h>
 
 /*
  * A NOT NULL column with a type check. This emulates STRICT tables, which SQLite 3.34 (RHEL 9,
@@ -19,5 +30,10 @@
 #define MAYBE_INTEGER(column)                                                                      \
     " " column " INTEGER CHECK (typeof(" column ") IN ('integer', 'null'))"
 #define MAYBE_TEXT(column) " " column " TEXT CHECK (typeof(" column ") IN ('text', 'null'))"
+
+extern const char migration_5[];
+
+/* Defines the SQL functions that migrations call. Returns an SQLite result code. */
+int migration_add_functions(sqlite3 *db);
 
 #endif

@@ -46,7 +46,7 @@ static int set_up(void **state)
                          .paths.root = directory,
                          .paths.jobs = text_fmt("%s/jobs", directory) };
     assert_int_equal(mkdir(d.paths.jobs, 0700), 0);
-    ok(store_open(directory, clock_boot_id(), &d.store, &err));
+    ok(store_open(directory, clock_boot_id(), NULL, &d.store, &err));
     divvyd_config_init(&d.config);
     d.notify = notify_new(&(struct notify_setup){ .hook = NULL });
     commit_open(&d);

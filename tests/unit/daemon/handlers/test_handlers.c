@@ -222,7 +222,7 @@ static int set_up(void **state)
                                                  .hold = jobs_mark_allocations,
                                                  .mark = say_nothing });
     jobs_open(&d);
-    ok(store_open(directory, clock_boot_id(), &d.store, &err));
+    ok(store_open(directory, clock_boot_id(), NULL, &d.store, &err));
     divvyd_config_init(&d.config);
     d.config.default_pool = POOL_QUEUE;
     commit_open(&d);

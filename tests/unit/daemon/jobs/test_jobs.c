@@ -33,7 +33,7 @@ static int set_up(void **state)
     int r = make_dir(state);
     memset(told, 0, sizeof told);
     d = (struct daemon){ .cgroup_root = directory };
-    ok(store_open(directory, clock_boot_id(), &d.store, &err));
+    ok(store_open(directory, clock_boot_id(), NULL, &d.store, &err));
     divvyd_config_init(&d.config);
     d.config.half_life_us = 0; /* no decay of usage */
     gpus_open(&d, &(struct inventory_callbacks){ .expect = NULL });
@@ -206,7 +206,7 @@ static void time_lost_to_a_fault_is_not_charged(void **state)
 static void reopen(const char *boot_id)
 {
     store_close(d.store);
-    ok(store_open(directory, boot_id, &d.store, &err));
+    ok(store_open(directory, boot_id, NULL, &d.store, &err));
     assert_true(commit_begin_write(&d));
 }
 

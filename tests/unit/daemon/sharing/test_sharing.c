@@ -59,7 +59,7 @@ static int set_up(void **state)
     d.config.default_pool = POOL_QUEUE;
     d.config.default_mode = MODE_SHARED;
     changes = 0;
-    ok(store_open(directory, clock_boot_id(), &d.store, &err));
+    ok(store_open(directory, clock_boot_id(), NULL, &d.store, &err));
     ok(sd_event_new(&d.event));
     d.notify = notify_new(&(struct notify_setup){ .hook = NULL });
     commit_open(&d);

@@ -44,7 +44,7 @@ static uint64_t last_turn(struct store *s)
 static void write_until_killed(int fd)
 {
     struct store *s = NULL;
-    if (store_open(directory, BOOT_A, &s, &err) < 0)
+    if (store_open(directory, BOOT_A, NULL, &s, &err) < 0)
         _exit(1);
     for (uint64_t n = last_turn(s) + 1;; n++) {
         turn(s, n);

@@ -87,7 +87,7 @@ static void a_gpu_without_a_reset_is_remembered_until_the_next_boot(void **state
     assert_true(all_gpus(s).rows[0].mig_needs_reboot);
     assert_false(all_gpus(s).rows[1].mig_needs_reboot);
     store_close(s);
-    ok(store_open(directory, BOOT_B, &s, &err));
+    ok(store_open(directory, BOOT_B, NULL, &s, &err));
     assert_false(all_gpus(s).rows[0].mig_needs_reboot);
     store_close(s);
 }

@@ -246,7 +246,7 @@ static void an_attempt_that_a_reboot_ended_has_no_boot_time_of_its_end(void **st
     ok(store_commit(s, &err));
     placement_done(&place);
     store_close(s);
-    ok(store_open(directory, BOOT_B, &s, &err));
+    ok(store_open(directory, BOOT_B, NULL, &s, &err));
     ok(store_begin(s, &err));
     ok(store_end_attempt(s, id, 1, JOB_LOST, &exit, 5, later(CLOCK_HOUR), &err));
     ok(store_commit(s, &err));

@@ -6,8 +6,13 @@
 
 #include <errno.h>
 #include <glob.h>
+#include <signal.h>
+#include <sys/resource.h>
 
 #include "daemon/store/db.h"
+#include "daemon/store/history/job_notes.h"
+#include "daemon/store/history/job_results.h"
+#include "daemon/store/job_dependencies.h"
 #include "daemon/store/migration/migrate.h"
 #include "daemon/store/services/service_rows.h"
 #include "lib/store_dir.h"
@@ -25,6 +30,12 @@ static sqlite3 *open_db(void)
     auto_free char *path = text_fmt("%s/divvy.db", directory);
     assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
     return db;
+}
+
+static int migrate_to(sqlite3 *db, const char *const *sql, int format)
+{
+    struct migration m = { .db = db, .path = "store", .sql = sql, .to = format };
+    return migrate(&m, directory, &err);
 }
 
 static int64_t number(sqlite3 *db, const char *sql)
@@ -53,11 +64,11 @@ static void an_empty_store_gets_every_version_and_no_backup(void **state)
 {
     (void)state;
     sqlite3 *db = open_db();
-    ok(migrate(db, directory, "store", history, 2, &err));
+    ok(migrate_to(db, history, 2));
     assert_int_equal(number(db, "PRAGMA user_version"), 2);
     assert_int_equal(number(db, "SELECT year FROM songs"), 1965);
     assert_int_equal(count_backups(), 0);
-    ok(migrate(db, directory, "store", history, 2, &err));
+    ok(migrate_to(db, history, 2));
     assert_int_equal(count_backups(), 0);
     sqlite3_close(db);
 }
@@ -67,8 +78,8 @@ static void an_older_store_is_backed_up_and_migrated(void **state)
     (void)state;
     glob_t g;
     sqlite3 *db = open_db(), *old = NULL;
-    ok(migrate(db, directory, "store", history, 1, &err));
-    ok(migrate(db, directory, "store", history, 2, &err));
+    ok(migrate_to(db, history, 1));
+    ok(migrate_to(db, history, 2));
     assert_int_equal(number(db, "PRAGMA user_version"), 2);
     assert_int_equal(backups(&g), 1);
     assert_int_equal(sqlite3_open(g.gl_pathv[0], &old), SQLITE_OK);
@@ -84,10 +95,11 @@ static void a_migration_that_fails_changes_nothing(void **state)
 {
     (void)state;
     sqlite3 *db = open_db();
-    ok(migrate(db, directory, "store", history, 2, &err));
-    assert_true(migrate(db, directory, "store", history, 3, &err) < 0);
+    ok(migrate_to(db, history, 1));
+    assert_true(migrate_to(db, history, 3) < 0);
     assert_non_null(strstr(err.text, "version 3"));
-    assert_int_equal(number(db, "PRAGMA user_version"), 2);
+    assert_int_equal(number(db, "PRAGMA user_version"), 1);
+    assert_int_equal(number(db, "SELECT count(*) FROM pragma_table_info('songs')"), 1);
     assert_int_equal(number(db, "SELECT count(*) FROM sqlite_schema WHERE name = 'singers'"), 0);
     assert_int_equal(count_backups(), 1);
     sqlite3_close(db);
@@ -98,9 +110,9 @@ static void the_last_three_backups_are_kept(void **state)
     (void)state;
     glob_t g;
     sqlite3 *db = open_db();
-    ok(migrate(db, directory, "store", history, 1, &err));
+    ok(migrate_to(db, history, 1));
     for (int i = 0; i < 5; i++) {
-        ok(migrate(db, directory, "store", history, 2, &err));
+        ok(migrate_to(db, history, 2));
         ok(db_run(db, "store",
                   "PRAGMA user_version = 1; CREATE TABLE kept AS SELECT name FROM songs;"
                   " DROP TABLE songs; ALTER TABLE kept RENAME TO songs;",
@@ -123,7 +135,7 @@ static void a_newer_schema_is_refused(void **state)
     ok(db_run(s->db, s->path, "PRAGMA user_version = 99", &err));
     store_close(s);
     s = NULL;
-    assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EPROTO);
+    assert_int_equal(store_open(directory, BOOT_A, NULL, &s, &err), -EPROTO);
     assert_null(s);
     assert_non_null(strstr(err.text, "newer Divvy"));
     assert_non_null(strstr(err.text, "schema version 99"));
@@ -211,7 +223,7 @@ static void a_value_of_another_type_is_refused_in_every_column(void **state)
 static void make_first_version(void)
 {
     sqlite3 *db = open_db();
-    ok(migrate(db, directory, "store", store_migrations, 1, &err));
+    ok(migrate_to(db, store_migrations, 1));
     ok(db_run(db, "store",
               "INSERT INTO boots (boot_id) VALUES ('" BOOT_A "');"
               "INSERT INTO jobs (uid, gid, user, account, name, request, limit_us, state,"
@@ -270,7 +282,7 @@ static void every_earlier_version_keeps_its_jobs_and_can_store_services(void **s
         int services = 0;
         make_first_version();
         sqlite3 *db = open_db();
-        ok(migrate(db, directory, "store", store_migrations, version, &err));
+        ok(migrate_to(db, store_migrations, version));
         sqlite3_close(db);
         struct store *s = open_store();
         ok(store_each_live_job(s, is_as_it_was, &found, &err));
@@ -307,6 +319,219 @@ static void the_history_gains_what_its_remaining_attempts_used(void **state)
     store_close(s);
 }
 
+/* ---- format 5 ---- */
+
+#define FEW_JOBS 10
+#define JOBS_OF_TWO_RANGES 5100
+#define FAR_ID "4000000000"
+
+static void run_sql(const char *sql)
+{
+    sqlite3 *db = open_db();
+    ok(db_run(db, "store", sql, &err));
+    sqlite3_close(db);
+}
+
+/* Job 1, a batch file of the jobs 2 to `last_id`, and job 1's rerun, which has a distant ID. */
+static void make_fourth_version(int last_id)
+{
+    make_first_version();
+    sqlite3 *db = open_db();
+    struct migration m = { .db = db, .path = "store", .sql = store_migrations, .to = 4 };
+    auto_free char *jobs = text_fmt(
+        "WITH RECURSIVE n(i) AS (VALUES (2) UNION SELECT i + 1 FROM n WHERE i < %d)"
+        " INSERT INTO jobs (id, uid, gid, user, account, name, request, limit_us, state,"
+        " submit_wall_us, submit_boot_us, submit_boot, facts)"
+        " SELECT i, uid, gid, user, account, name, request, 0, 'pending', 1, 1, 1,"
+        " '{\"nice\":3,\"batch_id\":2}' FROM (SELECT i FROM n UNION SELECT " FAR_ID "), jobs;"
+        "UPDATE jobs SET facts = '{\"rerun_id\":" FAR_ID "}' WHERE id = 1;"
+        "UPDATE jobs SET facts = '{\"copy_of\":1}' WHERE id = " FAR_ID "; COMMIT",
+        last_id);
+    ok(db_run(db, "store", "BEGIN", &err));
+    ok(migrate_in_transaction(&m, &err));
+    ok(db_run(db, "store", jobs, &err));
+    sqlite3_close(db);
+}
+
+static void the_links_of_every_job_get_their_columns(void **state)
+{
+    (void)state;
+    struct job_run run;
+    make_fourth_version(JOBS_OF_TWO_RANGES);
+    run_sql("UPDATE jobs SET facts = '{\"batch_id\":' WHERE id = 2"); /* damaged */
+    struct store *s = open_store();
+    assert_int_equal(
+        number(s->db, "SELECT count(*) FROM jobs WHERE batch_id = 2 AND facts = '{\"nice\":3}'"),
+        JOBS_OF_TWO_RANGES - 2);
+    ok(store_read_run(s, 1, &run, &err));
+    ok(store_read_run(s, run.rerun_id, &run, &err));
+    assert_int_equal(run.copy_of, 1);
+    assert_int_equal(store_read_run(s, 2, &run, &err), -EILSEQ);
+    store_close(s);
+}
+
+static int add_dependency(const struct dependency_row *row, void *arg)
+{
+    text_addf(arg, "%s/%d;", row->depend, row->keep_invalid);
+    return 0;
+}
+
+#define SPEC(more) "'{\"name\":\"a\",\"cwd\":\"/\",\"argv\":[\"true\"]," more "}'"
+
+static void options_that_were_hidden_from_older_releases_keep_their_values(void **state)
+{
+    (void)state;
+    AUTO(job_spec) struct job_spec frozen = { 0 }, limited = { 0 }, contained = { 0 };
+    AUTO(text) struct text dependencies = TEXT_INIT;
+    make_fourth_version(FEW_JOBS);
+    run_sql(
+        "INSERT INTO specs (job_id, groups, spec) VALUES"
+        " (1, '', " SPEC(
+            "\"env\":[\"freeze=/my \\\"net\\\"/=é\",\"no_mig=1\"]") "),"
+                                                                    " (2, '', " SPEC(
+                                                                        "\"dependency\":"
+                                                                        "\"afterok:1,aftercorr:"
+                                                                        "1\"") "),"
+                                                                               " (4, '', " SPEC(
+                                                                                   "\"container"
+                                                                                   "\":{"
+                                                                                   "\"image\":"
+                                                                                   "\"a\","
+                                                                                   "\"env\":["
+                                                                                   "\"freeze=/"
+                                                                                   "x\"]}") "),"
+                                                                                            " ("
+                                                                                            "5,"
+                                                                                            " '"
+                                                                                            "',"
+                                                                                            " " SPEC(
+                                                                                                "\""
+                                                                                                "de"
+                                                                                                "pe"
+                                                                                                "nd"
+                                                                                                "en"
+                                                                                                "cy"
+                                                                                                "\""
+                                                                                                ":"
+                                                                                                "\""
+                                                                                                "af"
+                                                                                                "te"
+                                                                                                "rc"
+                                                                                                "or"
+                                                                                                "r:"
+                                                                                                "2"
+                                                                                                "\""
+                                                                                                ","
+                                                                                                "\""
+                                                                                                "ke"
+                                                                                                "ep"
+                                                                                                "_i"
+                                                                                                "nv"
+                                                                                                "al"
+                                                                                                "id"
+                                                                                                "\""
+                                                                                                ":t"
+                                                                                                "ru"
+                                                                                                "e") ");"
+                                                                                                     "UPDATE jobs SET array_id = 2, array_index = id, facts = '{\"max_failures\":' || id || '}'"
+                                                                                                     " WHERE id IN (2, 3);"
+                                                                                                     "INSERT INTO waits VALUES (2, '2-3', 'afterok:1,afterok:1', 1), (4, '', 'afterok:1', 1),"
+                                                                                                     " (5, '', 'afterok:2', 1);");
+    struct store *s = open_store();
+    ok(store_job_spec(s, 1, &frozen, &err));
+    assert_string_equal(frozen.freeze, "/my \"net\"/=é");
+    assert_true(frozen.request.no_mig);
+    ok(store_job_spec(s, 2, &limited, &err));
+    assert_int_equal(limited.max_failures, 3);
+    ok(store_job_spec(s, 4, &contained, &err));
+    assert_null(contained.freeze);
+    assert_string_equal(contained.container.env[0], "freeze=/x");
+    ok(store_each_dependency(s, add_dependency, &dependencies, &err));
+    assert_string_equal(dependencies.buf, "aftercorr:1,afterok:1/0;afterok:1/1;aftercorr:2/1;");
+    store_close(s);
+}
+
+static void notes_and_results_stay_with_their_jobs(void **state)
+{
+    (void)state;
+    make_fourth_version(FEW_JOBS);
+    run_sql(
+        "UPDATE attempts SET exit = '{\"kind\":\"code\",\"result\":{\"last_line\":\"0.9\"}}';"
+        "INSERT INTO meta VALUES ('job_notes.1', '{\"attempt\":1,\"notes\":[{\"text\":\"a\"}]}'),"
+        " ('job_notes.2', '{'), ('job_notes.99999', '{\"attempt\":1,\"notes\":[]}'), ('other', "
+        "'1');");
+    struct store *s = open_store();
+    auto_json json_t *notes = store_job_notes(s, 1, 1), *result = store_result(s, 1, 1);
+    assert_string_equal(json_get_text(json_array_get(notes, 0), "text"), "a");
+    assert_string_equal(json_get_text(result, "last_line"), "0.9");
+    assert_int_equal(number(s->db, "SELECT count(*) FROM meta"), 1);
+    store_close(s);
+}
+
+static void assert_is_fourth_version(void)
+{
+    sqlite3 *db = open_db();
+    assert_int_equal(number(db, "PRAGMA user_version"), 4);
+    assert_int_equal(number(db, "SELECT count(*) FROM jobs WHERE instr(facts, 'batch_id')"),
+                     FEW_JOBS - 1);
+    ok(migrate_check_content(db, "store", &err));
+    sqlite3_close(db);
+}
+
+static void a_full_disk_gets_back_the_space_of_the_copy(void **state)
+{
+    (void)state;
+    make_fourth_version(FEW_JOBS);
+    sqlite3 *db = open_db();
+    ok(db_run(db, "store", "PRAGMA max_page_count = 1", &err)); /* the file cannot grow */
+    assert_int_equal(migrate_to(db, store_migrations, store_version), -ENOSPC);
+    sqlite3_close(db);
+    assert_is_fourth_version();
+    assert_int_equal(count_backups(), 0);
+}
+
+static struct rlimit file_size_limit;
+
+/* The copy fits, and so the transaction's log is what meets the limit. */
+static bool fill_disk_before_commit(const char *line)
+{
+    struct rlimit small = { .rlim_cur = 4096, .rlim_max = file_size_limit.rlim_max };
+    if (text_ends(line, "committing"))
+        assert_int_equal(setrlimit(RLIMIT_FSIZE, &small), 0);
+    return true;
+}
+
+static void a_disk_that_fills_up_leaves_the_old_database(void **state)
+{
+    (void)state;
+    struct store *s = NULL;
+    make_fourth_version(FEW_JOBS);
+    assert_true(signal(SIGXFSZ, SIG_IGN) != SIG_ERR);
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &file_size_limit), 0);
+    int r = store_open(directory, BOOT_A, fill_disk_before_commit, &s, &err);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &file_size_limit), 0);
+    assert_true(r < 0);
+    assert_non_null(strstr(err.text, "unchanged"));
+    assert_is_fourth_version();
+    store_close(open_store());
+}
+
+static bool ask_to_stop(const char *line)
+{
+    (void)line;
+    return false;
+}
+
+static void an_abandoned_migration_changes_nothing(void **state)
+{
+    (void)state;
+    struct store *s = NULL;
+    make_fourth_version(FEW_JOBS);
+    assert_int_equal(store_open(directory, BOOT_A, ask_to_stop, &s, &err), -EINTR);
+    assert_is_fourth_version();
+    assert_int_equal(count_backups(), 0);
+}
+
 #define STORY(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
 
 int main(void)
@@ -320,6 +545,12 @@ int main(void)
         STORY(jobs_of_the_first_version_are_read_as_they_were),
         STORY(every_earlier_version_keeps_its_jobs_and_can_store_services),
         STORY(the_history_gains_what_its_remaining_attempts_used),
+        STORY(the_links_of_every_job_get_their_columns),
+        STORY(options_that_were_hidden_from_older_releases_keep_their_values),
+        STORY(notes_and_results_stay_with_their_jobs),
+        STORY(a_disk_that_fills_up_leaves_the_old_database),
+        STORY(a_full_disk_gets_back_the_space_of_the_copy),
+        STORY(an_abandoned_migration_changes_nothing),
         STORY(a_new_store_has_the_current_version),
         STORY(a_value_of_another_type_is_refused_in_every_column),
     };

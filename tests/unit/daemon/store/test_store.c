@@ -121,7 +121,7 @@ static void a_second_writer_is_refused_with_the_first_ones_pid(void **state)
     pid_t child = fork();
     if (child == 0) {
         struct store *second = NULL;
-        int r = store_open(directory, BOOT_A, &second, &err);
+        int r = store_open(directory, BOOT_A, NULL, &second, &err);
         _exit(r == -EBUSY && strstr(err.text, pid) && strstr(err.text, directory) ? 0 : 1);
     }
     int status = -1;
@@ -137,7 +137,7 @@ static void a_closed_store_can_be_opened_by_another(void **state)
     pid_t child = fork();
     if (child == 0) {
         struct store *second = NULL;
-        _exit(store_open(directory, BOOT_A, &second, &err) == 0 ? 0 : 1);
+        _exit(store_open(directory, BOOT_A, NULL, &second, &err) == 0 ? 0 : 1);
     }
     int status = -1;
     assert_int_equal(waitpid(child, &status, 0), child);
@@ -166,7 +166,7 @@ static void a_file_that_is_no_database_is_refused_and_left_alone(void **state)
     static const char letter[] = "Dear diary, this is not a database at all, and long enough.";
     struct store *s = NULL;
     write_file("divvy.db", letter, sizeof letter);
-    assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EILSEQ);
+    assert_int_equal(store_open(directory, BOOT_A, NULL, &s, &err), -EILSEQ);
     assert_non_null(strstr(err.text, "damaged"));
     assert_non_null(strstr(err.text, "backup/"));
     size_t len;
@@ -182,10 +182,10 @@ static void a_truncated_store_is_refused(void **state)
     struct store *s;
     auto_free char *path = text_fmt("%s/divvy.db", directory);
     for (off_t size = 0; size < 512; size += 511) {
-        ok(store_open(directory, BOOT_A, &s, &err));
+        ok(store_open(directory, BOOT_A, NULL, &s, &err));
         store_close(s);
         assert_int_equal(truncate(path, size), 0);
-        assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EILSEQ);
+        assert_int_equal(store_open(directory, BOOT_A, NULL, &s, &err), -EILSEQ);
         assert_non_null(strstr(err.text, "backup/"));
         assert_int_equal(unlink(path), 0); /* as the message advises */
     }
@@ -206,7 +206,7 @@ static void a_damaged_store_is_refused_and_left_alone(void **state)
     for (size_t page = 8; page < 20; page++)
         memset(data + page * 4096, 0x5a, 4096);
     write_file("divvy.db", data, len);
-    assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EILSEQ);
+    assert_int_equal(store_open(directory, BOOT_A, NULL, &s, &err), -EILSEQ);
     assert_non_null(strstr(err.text, "damaged"));
     auto_free char *after = read_store_file(&len_after);
     assert_int_equal(len, len_after);
@@ -222,7 +222,7 @@ static void another_programs_database_is_refused(void **state)
     assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
     assert_int_equal(sqlite3_exec(db, "CREATE TABLE songs (name)", NULL, NULL, NULL), SQLITE_OK);
     assert_int_equal(sqlite3_close(db), SQLITE_OK);
-    assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EPROTO);
+    assert_int_equal(store_open(directory, BOOT_A, NULL, &s, &err), -EPROTO);
     assert_non_null(strstr(err.text, "another program's"));
 }
 
@@ -241,7 +241,7 @@ static void a_store_of_a_newer_sqlite_is_not_called_damaged(void **state)
                                   NULL, NULL, NULL),
                      SQLITE_OK);
     assert_int_equal(sqlite3_close(db), SQLITE_OK);
-    assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EPROTO);
+    assert_int_equal(store_open(directory, BOOT_A, NULL, &s, &err), -EPROTO);
     assert_non_null(strstr(err.text, "newer SQLite"));
     assert_null(strstr(err.text, "damaged"));
 }

@@ -1,0 +1,121 @@
+"""The upgrade of a released database: it is all or nothing, and says what it does. It uses the queue of frozen.py."""
+
+import contextlib
+import itertools
+import pathlib
+import shutil
+import signal
+import socket
+import sqlite3
+
+import pytest
+
+import frozen
+import harness
+import host
+import personal
+import project
+from kill_world import points
+
+STORED = pathlib.Path(__file__).resolve().parent / "59fe8d46/frozen"
+STORED_FORMAT = 4
+
+
+@pytest.fixture
+def lib(box):
+    """The state directory of the release's queue, which no divvyd has opened yet."""
+    box.machine.up(*personal.GPUS)
+    project.restore(STORED, box.divvy.root, box.folder)
+    return box.divvy.root / personal.LIB
+
+
+def content(database, folder):
+    """Its format and all its rows. It reads a copy, so that divvyd finds the files as they were left."""
+    copy = folder / "read"
+    shutil.rmtree(copy, ignore_errors=True)
+    copy.mkdir()
+    for file in database.parent.glob(f"{database.name}*"):
+        shutil.copy(file, copy)
+    with contextlib.closing(sqlite3.connect(copy / database.name)) as db:
+        assert db.execute("PRAGMA integrity_check").fetchone() == ("ok",)
+        return db.execute("PRAGMA user_version").fetchone()[0], sorted(db.iterdump())
+
+
+def exit_status(divvy, **more):
+    status = divvy.launch(**more).daemon.wait(harness.PATIENCE)
+    divvy.daemon = None
+    return status
+
+
+def has_its_jobs(divvy):
+    return project.states(divvy.json("queue", "--all")) == frozen.STATES
+
+
+@pytest.mark.slow
+def test_a_kill_at_any_point_leaves_a_whole_database(box, lib):
+    kill = box.folder / "kill"
+    kill.mkdir()
+    old = content(lib / "divvy.db", box.folder)
+
+    def is_unchanged_after_kill(point, passes):
+        (kill / point).write_text("x" * passes)
+        assert exit_status(box.divvy, env={"DIVVY_KILL": str(kill)}) == -signal.SIGKILL
+        assert all(content(copy, box.folder) == old for copy in lib.glob("backup/divvy.db.*"))
+        now = content(lib / "divvy.db", box.folder)
+        assert now == old or now[0] > STORED_FORMAT
+        return now == old
+
+    written, copied, step, committed = (name for name in points() if name.startswith("MIGRATE_"))
+    assert is_unchanged_after_kill(written, 1) and not list(lib.glob("backup/divvy.db.*"))
+    assert is_unchanged_after_kill(copied, 1)
+    (kill / committed).write_text("x")  # It ends the first run that passes all steps.
+    steps = next(passes for passes in itertools.count(1) if not is_unchanged_after_kill(step, passes))
+    assert steps > 10 and list(lib.glob("backup/divvy.db.*"))
+    box.divvy.start()
+    assert has_its_jobs(box.divvy)
+
+
+def test_it_reports_progress_and_keeps_systemd_waiting(box, lib):
+    address = f"divvy-test-{box.folder.name}"
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(f"\0{address}")
+        systemd.settimeout(harness.PATIENCE)
+        box.divvy.launch(env={"NOTIFY_SOCKET": f"@{address}"})
+        received = list(iter(lambda: systemd.recv(4096).decode(), "READY=1"))
+    lines = [line for line in box.divvy.said().splitlines() if "upgrading the database" in line]
+    (copy,) = lib.glob("backup/divvy.db.*")
+    assert str(copy) in lines[0] and lines[-1].endswith("done")
+    assert len(received) == len(lines)
+    assert all(int(one.removeprefix("EXTEND_TIMEOUT_USEC=")) >= 600 * 10**6 for one in received)
+
+
+@pytest.mark.root
+@host.needs("mounts")
+def test_it_waits_for_space_and_takes_none(box, lib):
+    shutil.move(lib, box.folder / "lib")
+    lib.mkdir()
+    size = (box.folder / "lib/divvy.db").stat().st_size
+    harness.run("mount", "-t", "tmpfs", "-o", f"size={size * 5 // 2},mode=700", "none", lib)
+    try:
+        shutil.copytree(box.folder / "lib", lib, dirs_exist_ok=True)
+        old = content(lib / "divvy.db", box.folder)
+        assert exit_status(box.divvy) == 1
+        assert "of free space" in box.divvy.said()
+        assert content(lib / "divvy.db", box.folder) == old and not list(lib.glob("backup/*"))
+        harness.run("mount", "-o", "remount,size=64M", lib)
+        box.divvy.start()
+        assert has_its_jobs(box.divvy)
+    finally:
+        box.divvy.end()
+        harness.run("umount", "--lazy", lib)
+
+
+@pytest.mark.parametrize("table, column, key", [("specs", "spec", "job_id"), ("jobs", "request", "id")])
+def test_an_unknown_field_is_not_damage(box, lib, table, column, key):
+    with contextlib.closing(sqlite3.connect(lib / "divvy.db")) as db, db:
+        db.execute(f"UPDATE {table} SET {column} = json_set({column}, '$.teleport', 1) WHERE {key} = 11")
+    box.divvy.start()
+    for words in ["show", 11], ["backup", "create", box.folder / "copy.db"]:
+        said = " ".join(box.divvy.run(*words, check=False).stderr.split())
+        assert "job 11 was written by a newer release" in said and "teleport" in said
+        assert "damage" not in said.replace(str(box.folder), "")
