@@ -2081,7 +2081,7 @@ components:
         ready: {$ref: "#/components/schemas/ServiceCheck"}
         alive: {$ref: "#/components/schemas/ServiceCheck"}
         drain_us: {type: integer, minimum: 0, default: 120000000, description: The time for open requests before SIGTERM}
-        spread: {type: boolean, default: true, description: Prefer a different GPU for each replica}
+        spread: {type: boolean, default: true, description: Put the replicas on different GPUs where that is possible}
         listen:
           type: object
           nullable: true

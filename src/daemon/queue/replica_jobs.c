@@ -98,6 +98,14 @@ void replica_probe(struct daemon *d, const struct job_attrs *f, const struct rep
     ret->why = x.reason;
 }
 
+struct spread_outlook replica_probe_spread(struct daemon *d, const struct job_attrs *f,
+                                           const struct replica_hints *hints)
+{
+    struct now now = clock_now();
+    struct sched_job job = template_of(d, f);
+    return sched_probe_spread(d->sched, update_scheduler(d, now), &job, hints, now);
+}
+
 void replica_keep_places(struct daemon *d, const struct job_attrs *f,
                          const struct kept_place *places, size_t count)
 {

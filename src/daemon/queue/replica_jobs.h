@@ -42,6 +42,9 @@ bool replica_is_beyond_limit(const struct daemon *d, const struct placement *p);
 /* sched_limit_idles_gpu for a job like `f`. */
 uint32_t replica_limit_idles_gpu(struct daemon *d, const struct job_attrs *f,
                                  const struct replica_hints *hints);
+/* sched_probe_spread for a job like `f`. */
+struct spread_outlook replica_probe_spread(struct daemon *d, const struct job_attrs *f,
+                                           const struct replica_hints *hints);
 
 struct replica_room {
     bool now;                 /* it would start at once */

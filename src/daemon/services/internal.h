@@ -17,6 +17,8 @@
 
 #define REPLICA_SILENT_NOTE "hung: it stopped answering requests"
 
+#define AVOID_GPU_FAILURES 2u /* of a replica in a row, before another GPU is tried */
+
 /* In a replica's note, what follows this was printed by its server. */
 #define NOTE_OUTPUT "; last output: "
 
@@ -69,6 +71,13 @@ struct service_outlook {
     char reason[SERVICE_REASON_SIZE];
 };
 
+/* The move of a replica to a GPU with fewer replicas of its service. Not stored. */
+struct service_spreading {
+    uint64_t mover;          /* the serial of the replica that is being replaced; 0: none */
+    int64_t due_us;          /* of the next check */
+    int64_t failed_until_us; /* a replica has failed on another GPU, so none moves before this */
+};
+
 /* What has become of the owner since their last command. Not stored. */
 struct owner_rights {
     char problem[320]; /* why nothing may start; "": it may */
@@ -109,6 +118,7 @@ struct service {
     struct endpoint_status reported; /* its last status */
     int64_t failed_us;               /* when `failing` last changed */
     struct service_outlook outlook;
+    struct service_spreading spreading;
     bool yields, holds_back; /* as in service_goal */
     bool endpoint_silent;
     char keys_problem[ENDPOINT_TEXT_SIZE]; /* why the listening endpoint accepts no key, or "" */
@@ -199,6 +209,8 @@ struct job_attrs replica_attrs(const struct service *s, const struct service_spe
 char *replica_warn_whole_gpu(const struct service *s);
 /* NULL unless it sleeps, and may then have to wait for a job. The caller frees. */
 char *replica_warn_waking(const struct service *s);
+/* For the successor of a replica that moves only to be apart from the others. */
+struct replica_hints replica_hints_to_spread(const struct service *s);
 /* `r` may be NULL, for a further replica. */
 struct replica_hints replica_hints_for(const struct service *s, const struct replica *r);
 
@@ -224,6 +236,15 @@ const struct service_place *service_promised_place(const struct service *s);
 bool service_keeps_place_for(const struct service *s, const struct replica *r);
 /* When the idle place of this replica lapses; 0: none is kept free. */
 int64_t service_place_kept_until_us(const struct service *s, const struct replica *r);
+
+/* ---- spreading.c ---- */
+
+/* Between the observation and the steps: sets seen.move for a replica that is to spread out. */
+void service_follow_spread(struct service *s, struct now now);
+/* True if the replica replaces another only to be on a GPU with fewer of them. */
+bool replica_spreads_out(const struct service *s, const struct replica *r);
+/* Warns if one GPU's failure would end several ready replicas, and says what keeps them there. */
+void service_warn_shared_gpu(struct service *s, struct now now, struct text *t);
 
 /* ---- outlook.c ---- */
 

@@ -11,7 +11,6 @@
 #include "daemon/users/users.h"
 #include "host/servicedir/replica_args.h"
 
-#define AVOID_GPU_FAILURES 2u   /* in a row, before another GPU is tried */
 #define LOWEST_TIER_FAILURES 5u /* in a row, before every other job goes first */
 
 /* It is installed beside the supervisor. */
@@ -174,14 +173,29 @@ static bool is_next_in_line(const struct service *s, const struct replica *r)
     return r && service_keeps_place_for(s, r);
 }
 
+static struct replica_hints service_hints(const struct service *s)
+{
+    return (struct replica_hints){ .lead_us = service_lead_us(s) + s->spec.drain_us,
+                                   .no_spread = !s->spec.spread,
+                                   .takes_turns = service_goal(s).may_yield };
+}
+
+/* The service already has all its replicas, so this one passes and preempts no job. */
+struct replica_hints replica_hints_to_spread(const struct service *s)
+{
+    struct replica_hints h = service_hints(s);
+    h.spreads_out = h.lowest_tier = true;
+    return h;
+}
+
 struct replica_hints replica_hints_for(const struct service *s, const struct replica *r)
 {
-    struct replica_hints h = { .lead_us = service_lead_us(s) + s->spec.drain_us,
-                               .no_spread = !s->spec.spread,
-                               .lowest_tier = r && r->failures >= LOWEST_TIER_FAILURES };
+    if (r && r->state == REPLICA_WAITING && replica_spreads_out(s, r))
+        return replica_hints_to_spread(s);
+    struct replica_hints h = service_hints(s);
+    h.lowest_tier = r && r->failures >= LOWEST_TIER_FAILURES;
     h.first = is_first(s, r);
     h.next_in_line = is_next_in_line(s, r);
-    h.takes_turns = service_goal(s).may_yield;
     if (r && r->last_gpu)
         *(r->failures >= AVOID_GPU_FAILURES ? &h.avoid_gpus : &h.prefer_gpus) =
             replica_gpu_bit(r->last_gpu - 1);

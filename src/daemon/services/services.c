@@ -171,6 +171,7 @@ void service_reconcile(struct service *s)
     if (!can_decide(d))
         return;
     service_note_places(s);
+    service_follow_spread(s, now);
     bool changed = perform_steps(s, now);
     service_keep_places(s, now);
     changed |= s->places_changed;

@@ -254,27 +254,6 @@ static void view_endpoint(struct service *s, struct now now, struct endpoint_vie
 
 /* ---- the service ---- */
 
-/* Warns if the failure of one GPU would take several ready replicas with it. */
-static void add_shared_fate(const struct service_view *v, struct text *t)
-{
-    uint32_t most = 0, gpu = 0;
-    for (size_t i = 0; i < v->count; i++) {
-        const struct placement *p = &v->replicas[i].placement;
-        uint32_t count = 0;
-        for (size_t k = 0; p->count && k < v->count; k++)
-            count += v->replicas[k].state == REPLICA_READY && v->replicas[k].placement.count &&
-                     v->replicas[k].placement.items[0].ordinal == p->items[0].ordinal;
-        if (count > most) {
-            most = count;
-            gpu = p->items[0].ordinal;
-        }
-    }
-    if (most > 1 && most == v->ready)
-        text_addf(t, "all %u replicas would fail together with gpu%u", most, gpu);
-    else if (most > 1)
-        text_addf(t, "%u of %u replicas would fail together with gpu%u", most, v->ready, gpu);
-}
-
 /* The replica that the service is waiting for, or NULL. */
 static const struct replica_view *first_not_ready(const struct service_view *v)
 {
@@ -284,7 +263,7 @@ static const struct replica_view *first_not_ready(const struct service_view *v)
     return NULL;
 }
 
-static void explain_service(const struct service *s, const struct service_view *v, struct text *t)
+static void explain_service(struct service *s, const struct service_view *v, struct text *t)
 {
     const struct replica *blocker = controller_update_blocker(&s->state);
     const struct replica_view *r = first_not_ready(v);
@@ -314,7 +293,7 @@ static void explain_service(const struct service *s, const struct service_view *
                   r->state == REPLICA_BACKOFF ? "in back-off" : replica_state_name(r->state),
                   r->reason[0] ? ": " : "", r->reason);
     } else if (s->spec.spread) {
-        add_shared_fate(v, t);
+        service_warn_shared_gpu(s, clock_now(), t);
     }
 }
 

@@ -13,7 +13,8 @@ struct replica_hints {
     uint64_t avoid_gpus;  /* use these only if there is no other room */
     int64_t lead_us;      /* do not start on a GPU whose maintenance begins within this time */
     bool no_spread;       /* take no further GPU just to be apart from the other replicas */
-    bool lowest_tier;     /* after repeated failures: queue in tier 0, and preempt nothing */
+    bool spreads_out;     /* it replaces a replica only to be on a GPU with fewer of them */
+    bool lowest_tier;     /* queue in tier 0, and preempt nothing */
     bool first;           /* its service has no other replica on a GPU */
     bool next_in_line;    /* precede the jobs of its tier, but take no reservation from them */
     bool takes_turns;     /* its service may yield to another model */
@@ -23,12 +24,28 @@ struct replica_hints {
     int64_t lowest_us;  /* the longest time for which all others are */
 };
 
+/* What keeps a replica from moving to a GPU with fewer replicas of its service. */
+enum spread_obstacle {
+    SPREAD_POSSIBLE = 0,
+    SPREAD_NO_GPU,         /* no such GPU could take it, even without jobs and limits */
+    SPREAD_SERVICE_LIMIT,  /* the limit on service GPUs */
+    SPREAD_LAST_WHOLE_GPU, /* the default of that limit leaves the last whole GPU to jobs */
+    SPREAD_OWNER_LIMIT,    /* a limit of its user, account or QOS leaves no room for a successor */
+    SPREAD_BUSY,           /* jobs, reservations or bookings have the room */
+};
+
+struct spread_outlook {
+    enum spread_obstacle obstacle;
+    uint32_t service_gpus; /* the limit on service GPUs */
+};
+
 static inline bool replica_hints_equal(const struct replica_hints *a, const struct replica_hints *b)
 {
     bool same_gpus = a->prefer_gpus == b->prefer_gpus && a->avoid_gpus == b->avoid_gpus;
     bool same_rules = a->lead_us == b->lead_us && a->no_spread == b->no_spread;
     bool same_order = a->lowest_tier == b->lowest_tier && a->next_in_line == b->next_in_line;
-    bool same_role = a->first == b->first && a->takes_turns == b->takes_turns;
+    bool same_role = a->first == b->first && a->takes_turns == b->takes_turns &&
+                     a->spreads_out == b->spreads_out;
     return same_gpus && same_rules && same_order && same_role;
 }
 

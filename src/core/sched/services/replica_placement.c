@@ -49,8 +49,9 @@ void replica_set_group_hints(struct job_group *sh, const struct replica_hints *h
 
 /* The use of one GPU, as seen by one replica. */
 struct gpu_use {
-    uint32_t replicas; /* running, reserved or scheduled, except those that have to leave */
-    uint32_t siblings; /* those of the same service, except the predecessor */
+    uint32_t replicas;       /* running, reserved or scheduled, except those that have to leave */
+    uint32_t siblings;       /* those of the same service, except the predecessor */
+    uint32_t sibling_places; /* kept for replicas of the same service that are away */
     uint32_t predecessors;
     uint32_t turn_takers; /* those with hints.takes_turns */
     bool has_place;       /* one that this replica may use */
@@ -105,12 +106,19 @@ static bool is_own_place(const struct replica *r, const struct time_window *w)
     return w->number == r->number && strcmp(w->holder.name, r->user.holder.name) == 0;
 }
 
-/* A service's own windows are where its replicas should go, so they do not repel them. */
+static bool is_sibling_place(const struct replica *r, const struct time_window *w)
+{
+    bool same_service = strcmp(w->holder.name, r->user.holder.name) == 0;
+    return w->holder.place && same_service && w->number != r->number;
+}
+
+/* The windows of a service's schedule are where its replicas should go, so they repel none. */
 static void count_window(struct census *c, const struct time_window *w)
 {
     if (w->holder.kind != WINDOW_SERVICE)
         return;
     bool sibling = c->self->for_windows && window_holders_equal(&w->holder, &c->self->user.holder);
+    bool awaits_sibling = is_sibling_place(c->self, w);
     bool usable = may_use_place(c->self, w);
     bool leaves_it = usable && is_own_place(c->self, w); /* wherever it starts */
     for (size_t i = 0; i < w->kept.place.count; i++) {
@@ -118,6 +126,8 @@ static void count_window(struct census *c, const struct time_window *w)
         size_t at = gpu_index(c->inv, ordinal);
         if (usable && at < c->inv->gpu_count)
             c->gpus[at].has_place = true;
+        if (awaits_sibling && at < c->inv->gpu_count)
+            c->gpus[at].sibling_places++;
         if (!leaves_it)
             count_gpu(c, ordinal, sibling, false, false);
     }
@@ -301,6 +311,49 @@ static bool may_add_gpus(const struct sched *s, const struct census *c, const st
     return !fits_beside_replicas(s, c->inv, r, others_banned);
 }
 
+static bool serves_whole(const struct inventory_gpu *g)
+{
+    return inventory_gpu_closed(g) == GPU_OPEN && g->mode != MODE_SLICES && !g->has_layout;
+}
+
+/* True for a GPU that the default limit gives only to a replica that fits nowhere else. */
+static bool is_last_resort(const struct sched *s, const struct census *c, size_t gpu)
+{
+    size_t whole = 0;
+    if (s->policy.service_gpus || c->gpus[gpu].replicas || c->gpus[gpu].has_place)
+        return false;
+    for (size_t i = 0; i < c->inv->gpu_count; i++)
+        whole += !c->gpus[i].replicas && serves_whole(&c->inv->gpus[i]);
+    return (whole == 1 && serves_whole(&c->inv->gpus[gpu])) ||
+           sum_up(s, c, c->inv->now).all >= replica_gpu_limit(s, c->inv);
+}
+
+/* The other replicas of the service that a fault of this GPU would end or keep from returning. */
+static uint32_t crowding(const struct gpu_use *use)
+{
+    return use->siblings + use->sibling_places;
+}
+
+/* Bans each GPU that is at least as crowded as the predecessor's. */
+static void ban_crowded(const struct census *c, enum gpu_restriction *bans)
+{
+    uint32_t present = 0;
+    for (size_t i = 0; i < c->inv->gpu_count; i++)
+        if (c->gpus[i].predecessors)
+            present = crowding(&c->gpus[i]);
+    for (size_t i = 0; i < c->inv->gpu_count; i++)
+        if (crowding(&c->gpus[i]) >= present)
+            bans[i] = RESTRICT_ALL;
+}
+
+static void ban_last_resorts(const struct sched *s, const struct census *c,
+                             enum gpu_restriction *bans)
+{
+    for (size_t i = 0; i < c->inv->gpu_count; i++)
+        if (is_last_resort(s, c, i))
+            bans[i] = RESTRICT_ALL;
+}
+
 struct place_rules replica_rules(const struct sched *s, const struct inventory *inv,
                                  const struct fit_query *q, bool with_bans, struct now now)
 {
@@ -326,8 +379,27 @@ struct place_rules replica_rules(const struct sched *s, const struct inventory *
         else if (may_add || c.gpus[i].replicas)
             r->bans[i] = rules.bans ? rules.bans[i] : RESTRICT_NONE;
     }
+    if (r->hints.spreads_out) {
+        ban_crowded(&c, r->bans);
+        ban_last_resorts(s, &c, r->bans);
+    }
     rules.bans = r->bans;
     return rules;
+}
+
+enum spread_obstacle replica_lasting_spread_obstacle(const struct sched *s,
+                                                     const struct inventory *inv,
+                                                     const struct fit_query *q, struct now now)
+{
+    AUTO(census) struct census c = take_census(s, inv, q->replica);
+    auto_free enum gpu_restriction *crowded = mem_new((inv->gpu_count + 1) * sizeof *crowded);
+    ban_crowded(&c, crowded);
+    if (!fits_beside_replicas(s, inv, &q->request, crowded))
+        return SPREAD_NO_GPU;
+    if (fits_beside_replicas(s, inv, &q->request, replica_rules(s, inv, q, false, now).bans))
+        return SPREAD_POSSIBLE;
+    bool at_limit = sum_up(s, &c, now).all >= replica_gpu_limit(s, inv);
+    return at_limit ? SPREAD_SERVICE_LIMIT : SPREAD_LAST_WHOLE_GPU;
 }
 
 bool replica_may_use(const struct sched *s, const struct inventory *inv, const struct fit_query *q,
@@ -344,22 +416,6 @@ bool replica_may_use(const struct sched *s, const struct inventory *inv, const s
 
 /* ---- the order ---- */
 
-static bool serves_whole(const struct inventory_gpu *g)
-{
-    return inventory_gpu_closed(g) == GPU_OPEN && g->mode != MODE_SLICES && !g->has_layout;
-}
-
-static bool is_last_resort(const struct sched *s, const struct census *c, size_t gpu)
-{
-    size_t whole = 0;
-    if (c->gpus[gpu].replicas || c->gpus[gpu].has_place)
-        return false;
-    for (size_t i = 0; i < c->inv->gpu_count; i++)
-        whole += !c->gpus[i].replicas && serves_whole(&c->inv->gpus[i]);
-    return (whole == 1 && serves_whole(&c->inv->gpus[gpu])) ||
-           sum_up(s, c, c->inv->now).all >= replica_gpu_limit(s, c->inv);
-}
-
 /* The criteria of replica_placement.h as the digits of one number. Lower is better. */
 static uint64_t rank_of(const struct sched *s, const struct census *c, size_t gpu)
 {
@@ -368,10 +424,10 @@ static uint64_t rank_of(const struct sched *s, const struct census *c, size_t gp
     const struct gpu_use *use = &c->gpus[gpu];
     uint64_t bit = replica_gpu_bit(g->gpu.ordinal);
     uint64_t rank = (hints->avoid_gpus & bit) != 0;
+    rank = rank << 1 | (is_last_resort(s, c, gpu) && !(hints->prefer_gpus & bit));
+    rank = rank << 32 | (hints->no_spread ? 0 : crowding(use));
     rank = rank << 1 | !use->has_place;
     rank = rank << 1 | !(hints->prefer_gpus & bit);
-    rank = rank << 1 | is_last_resort(s, c, gpu);
-    rank = rank << 32 | (hints->no_spread ? 0 : use->siblings);
     rank = rank << 1 | !use->replicas;
     rank = rank << 1 | (!use->replicas && serves_whole(g));
     return rank << 1 |
@@ -415,11 +471,6 @@ struct improvement {
     struct plan *plan;
 };
 
-static bool is_whole(const struct placement *p)
-{
-    return p->items[0].kind == ALLOCATION_GPU;
-}
-
 static bool improve(void *arg, const struct place_rules *rules)
 {
     const struct improvement *m = arg;
@@ -427,8 +478,7 @@ static bool improve(void *arg, const struct place_rules *rules)
     if (place_request(m->inv, &m->group->query->request, rules, &d.place, &d.plan, NULL) !=
         PLACE_NOW)
         return false;
-    if ((is_whole(&d.place) && !is_whole(m->place)) ||
-        limit_counters_check_placement(m->group, &d.place).counter) {
+    if (limit_counters_check_placement(m->group, &d.place).counter) {
         sched_decision_done(&d);
         return false;
     }

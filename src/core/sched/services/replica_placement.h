@@ -18,12 +18,14 @@
  * kept. In the second case they also leave it, for a job that then starts.
  *
  * The order, most important first:
- * 1. not a GPU that the hints avoid; one with a place for it; one that the hints prefer;
- * 2. not by an exception, and not the last GPU on which a job could run whole;
+ * 1. not a GPU that the hints avoid;
+ * 2. under the default limit, no further GPU by an exception, and not the last GPU on which a job
+ *    could run whole;
  * 3. the fewest replicas of the same service, since a GPU is one fault domain;
- * 4. a service GPU;
+ * 4. a GPU with a place for it; one that the hints prefer; a service GPU;
  * 5. a GPU that only serves slices; one without planned maintenance.
- * core/plan decides between equal GPUs. The order never turns a slice or share into a whole GPU.
+ * core/plan decides between equal GPUs. For a successor with hints.spreads_out, 2 and 3 are
+ * conditions: it starts only where it has fewer siblings than its predecessor.
  */
 #ifndef DIVVY_CORE_SCHED_SERVICES_REPLICA_PLACEMENT_H
 #define DIVVY_CORE_SCHED_SERVICES_REPLICA_PLACEMENT_H
@@ -59,6 +61,10 @@ void replica_set_group_hints(struct job_group *sh, const struct replica_hints *h
  */
 struct place_rules replica_rules(const struct sched *s, const struct inventory *inv,
                                  const struct fit_query *q, bool with_bans, struct now now);
+/* For a query with hints.spreads_out: what would keep it waiting even if all other jobs ended. */
+enum spread_obstacle replica_lasting_spread_obstacle(const struct sched *s,
+                                                     const struct inventory *inv,
+                                                     const struct fit_query *q, struct now now);
 /* True if the limit allows the query to have this placement. */
 bool replica_may_use(const struct sched *s, const struct inventory *inv, const struct fit_query *q,
                      const struct placement *p, struct now now);

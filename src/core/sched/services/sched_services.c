@@ -162,6 +162,28 @@ void sched_probe_replica(struct sched *s, const struct inventory *inv, const str
     replica_probe_drop(s, e);
 }
 
+static enum spread_obstacle passing_spread_obstacle(struct sched *s, const struct inventory *inv,
+                                                    struct now now)
+{
+    struct sched_explanation x;
+    sched_explain(s, inv, PROBE_ID, now, &x);
+    if (x.why == WHY_NEXT)
+        return SPREAD_POSSIBLE;
+    return x.why == WHY_LIMIT ? SPREAD_OWNER_LIMIT : SPREAD_BUSY;
+}
+
+struct spread_outlook sched_probe_spread(struct sched *s, const struct inventory *inv,
+                                         const struct sched_job *job,
+                                         const struct replica_hints *hints, struct now now)
+{
+    struct entry *e = replica_probe_add(s, job, hints, now);
+    enum spread_obstacle obstacle = replica_lasting_spread_obstacle(s, inv, e->group->query, now);
+    if (obstacle == SPREAD_POSSIBLE)
+        obstacle = passing_spread_obstacle(s, inv, now);
+    replica_probe_drop(s, e);
+    return (struct spread_outlook){ obstacle, replica_gpu_limit(s, inv) };
+}
+
 uint32_t sched_limit_idles_gpu(struct sched *s, const struct inventory *inv,
                                const struct sched_job *job, const struct replica_hints *hints,
                                struct now now)

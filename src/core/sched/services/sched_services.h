@@ -40,6 +40,14 @@ uint32_t sched_limit_idles_gpu(struct sched *s, const struct inventory *inv,
                                struct now now);
 
 /*
+ * Says whether a successor of the running replica with the job's number would start now on a GPU
+ * with fewer replicas of its service. `hints` must have spreads_out. Changes nothing.
+ */
+struct spread_outlook sched_probe_spread(struct sched *s, const struct inventory *inv,
+                                         const struct sched_job *job,
+                                         const struct replica_hints *hints, struct now now);
+
+/*
  * Explains a replica as if it were submitted now: WHY_NEXT if it would start. Otherwise
  * expected_boot_us is its start behind all reservations, if that is known. The job's ID is ignored,
  * and `ret` has no placement. Changes nothing.

@@ -108,6 +108,12 @@ static bool may_finish_requests(const struct decision *d, const struct replica *
     return !r->seen.move || r->seen.beyond_limit;
 }
 
+/* It has moved, but nothing needs the GPU that it leaves, and no update waits for it. */
+static bool moves_at_leisure(const struct controller_state *s, const struct replica *r)
+{
+    return r->cause == CAUSE_MOVE && !r->seen.move && r->version == s->version;
+}
+
 /* Making room for others is no reason to cut a request off: a replica that yields serves again. */
 static bool decide_overdue(struct decision *d, struct replica *r)
 {
@@ -116,8 +122,8 @@ static bool decide_overdue(struct decision *d, struct replica *r)
     bool yields = r->cause == CAUSE_YIELD && d->state->sleep != SLEEP_ASLEEP;
     if (yields && !replica_partner(d->state, r))
         return decide(d, STEP_READY, r, CAUSE_NONE);
-    bool makes_room = yields || r->seen.beyond_limit;
-    if (makes_room && !decision_due(d, r->since_us + LAST_REQUEST_US))
+    bool may_wait = yields || r->seen.beyond_limit || moves_at_leisure(d->state, r);
+    if (may_wait && !decision_due(d, r->since_us + LAST_REQUEST_US))
         return false;
     return decide(d, STEP_STOP, r, r->cause);
 }

@@ -49,22 +49,14 @@ static bool retire(struct decision *d, struct replica *r, enum replica_cause cau
 
 /* ---- scaling ---- */
 
-static bool shares_gpu(const struct controller_state *s, const struct replica *r)
-{
-    EACH_REPLICA (o, s)
-        if (o != r && replica_is_active(o) && replica_has_loaded(o) && o->seen.gpu == r->seen.gpu)
-            return true;
-    return false;
-}
-
-/* The lowest goes first: what does not serve, then what leaves anyway, and a GPU's last one last. */
+/* The lowest goes first: what does not serve, then what leaves anyway, then one on the fullest GPU. */
 static int worth(const struct controller_state *s, const struct replica *r)
 {
     if (r->state != REPLICA_READY)
         return r->state == REPLICA_UNREADY ? 2 : r->state == REPLICA_LOADING ? 1 : 0;
     if (r->seen.move || r->version != s->version)
         return 3;
-    return shares_gpu(s, r) ? 4 : 5;
+    return 4 + (int)(s->count - replica_gpu_mates(s, r));
 }
 
 static struct replica *least_needed(const struct controller_state *s)

@@ -48,6 +48,15 @@ struct replica *replica_partner(const struct controller_state *s, const struct r
     return NULL;
 }
 
+uint32_t replica_gpu_mates(const struct controller_state *s, const struct replica *r)
+{
+    uint32_t mates = 0;
+    for (const struct replica *other = s->replicas; other < s->replicas + s->count; other++)
+        if (replica_is_active(other) && replica_has_loaded(other))
+            mates += other->number != r->number && other->seen.gpu == r->seen.gpu;
+    return mates;
+}
+
 struct replica *controller_state_endpoint(const struct controller_state *s)
 {
     for (size_t i = s->count; i-- > 0;) /* the newest: earlier ones are leaving */

@@ -151,6 +151,8 @@ bool replica_is_active(const struct replica *r);
 bool replica_has_loaded(const struct replica *r);
 /* The other active record with its number, or NULL. */
 struct replica *replica_partner(const struct controller_state *s, const struct replica *r);
+/* The active replicas with another number that have loaded on its GPU. */
+uint32_t replica_gpu_mates(const struct controller_state *s, const struct replica *r);
 /* NULL: there is none. */
 struct replica *controller_state_endpoint(const struct controller_state *s);
 /* Replicas in that state, without the endpoint. */

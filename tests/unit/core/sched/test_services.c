@@ -260,7 +260,8 @@ static void jobs_on_the_service_gpus_are_no_reason_to_take_another(void **state)
     assert_int_equal(why(4).expected_boot_us, now.boot_us + CLOCK_HOUR);
 }
 
-static void spreading_takes_neither_the_last_whole_gpu_nor_a_whole_one_for_a_slice(void **state)
+static void
+by_default_spreading_takes_neither_the_last_whole_gpu_nor_a_whole_one_for_a_slice(void **state)
 {
     begin(3, 0);
     inv.gpus[1].mode = inv.gpus[2].mode = MODE_SLICES;
@@ -569,6 +570,100 @@ static void a_probe_tells_when_there_is_room_and_changes_nothing(void **state)
     assert_int_equal(sched_bytes(queue), bytes);
 }
 
+/* ---- spreading ---- */
+
+static const struct replica_hints spreading_hints = { .spreads_out = true, .lowest_tier = true };
+
+static void start_two_on_gpu0(void)
+{
+    for (uint32_t i = 1; i <= 2; i++)
+        start_hinted(i, i, slice("1g.10gb"),
+                     (struct replica_hints){ .no_spread = true, .prefer_gpus = 1 });
+    assert_gpus(1, "00");
+}
+
+static enum spread_obstacle obstacle_of(uint32_t number)
+{
+    struct sched_job j = job_of(0, "chat", number, slice("1g.10gb"));
+    return sched_probe_spread(queue, &inv, &j, &spreading_hints, now).obstacle;
+}
+
+static void a_configured_limit_lets_spreading_take_the_last_whole_gpu(void **state)
+{
+    (void)state;
+    begin(2, 2);
+    start_service("chat", 1, 4, slice("1g.10gb"));
+    assert_gpus(1, "0101");
+    assert_int_equal(obstacle_of(4), SPREAD_NO_GPU);
+}
+
+static void spreading_goes_before_the_previous_gpu_and_the_kept_place(void **state)
+{
+    for (int crashed = 0; crashed <= 1; crashed++) {
+        begin(4, 0);
+        start_two_on_gpu0();
+        if (crashed)
+            end_and_keep(2, slice("1g.10gb"), (struct kept_place){ .number = 2 });
+        start_hinted(3, 2, slice("1g.10gb"), (struct replica_hints){ .prefer_gpus = 1 });
+        assert_gpus(3, "1");
+        (void)end_server(state);
+    }
+}
+
+static void a_new_replica_avoids_the_place_of_one_that_is_away(void **state)
+{
+    (void)state;
+    begin(4, 0);
+    start_service("chat", 1, 1, slice("1g.10gb"));
+    end_and_keep(1, slice("1g.10gb"), (struct kept_place){ .number = 1 });
+    start_hinted(2, 2, slice("1g.10gb"), no_hints);
+    start_hinted(3, 1, slice("1g.10gb"), no_hints);
+    assert_gpus(2, "10");
+}
+
+static void a_probe_names_what_keeps_replicas_together(void **state)
+{
+    struct limits two_jobs = LIMITS_NONE;
+    two_jobs.running = 2;
+    begin(2, 0);
+    start_two_on_gpu0();
+    assert_int_equal(obstacle_of(2), SPREAD_SERVICE_LIMIT);
+    struct sched_policy both_gpus = policy_with(2);
+    sched_set_policy(queue, &both_gpus, now);
+    assert_int_equal(obstacle_of(2), SPREAD_POSSIBLE);
+    submit(3, ask_gpus(1), CLOCK_HOUR);
+    assert_int_equal(obstacle_of(2), SPREAD_BUSY);
+    end(3);
+    inv.gpus[1].quarantined = true;
+    assert_int_equal(obstacle_of(2), SPREAD_NO_GPU);
+    (void)end_server(state);
+
+    begin(2, 2);
+    sched_set_limits(queue, NULL, &two_jobs);
+    start_two_on_gpu0();
+    assert_int_equal(obstacle_of(2), SPREAD_OWNER_LIMIT);
+    (void)end_server(state);
+
+    begin(3, 0);
+    inv.gpus[2].mode = MODE_SLICES;
+    inv.gpus[2].has_layout = true; /* without a slice for it */
+    start_two_on_gpu0();
+    assert_int_equal(obstacle_of(2), SPREAD_LAST_WHOLE_GPU);
+}
+
+static void a_successor_that_spreads_out_starts_on_no_other_gpu(void **state)
+{
+    (void)state;
+    begin(2, 2);
+    start_two_on_gpu0();
+    submit(3, ask_gpus(1), CLOCK_HOUR);
+    start_hinted(4, 2, slice("1g.10gb"), spreading_hints);
+    assert_gpus(1, "001-");
+    end(3);
+    cycle();
+    assert_gpus(4, "1");
+}
+
 /* ---- scheduled replicas ---- */
 
 static void room_is_kept_from_jobs_that_would_run_into_it(void **state)
@@ -727,7 +822,15 @@ int main(void)
         cmocka_unit_test_teardown(jobs_on_the_service_gpus_are_no_reason_to_take_another,
                                   end_server),
         cmocka_unit_test_teardown(
-            spreading_takes_neither_the_last_whole_gpu_nor_a_whole_one_for_a_slice, end_server),
+            by_default_spreading_takes_neither_the_last_whole_gpu_nor_a_whole_one_for_a_slice,
+            end_server),
+        cmocka_unit_test_teardown(a_configured_limit_lets_spreading_take_the_last_whole_gpu,
+                                  end_server),
+        cmocka_unit_test_teardown(spreading_goes_before_the_previous_gpu_and_the_kept_place,
+                                  end_server),
+        cmocka_unit_test_teardown(a_new_replica_avoids_the_place_of_one_that_is_away, end_server),
+        cmocka_unit_test_teardown(a_probe_names_what_keeps_replicas_together, end_server),
+        cmocka_unit_test_teardown(a_successor_that_spreads_out_starts_on_no_other_gpu, end_server),
         cmocka_unit_test_teardown(hints_choose_among_the_allowed_gpus, end_server),
         cmocka_unit_test_teardown(a_successor_goes_beside_its_predecessor, end_server),
         cmocka_unit_test_teardown(only_the_default_limit_lends_a_gpu_for_an_update, end_server),

@@ -401,6 +401,17 @@ static void the_newest_replica_goes_first_but_a_gpus_last_one_last(void **state)
     assert_null(world_replica(&w, 3));
 }
 
+static void scaling_down_takes_a_replica_from_the_fullest_gpu(void **state)
+{
+    (void)state;
+    AUTO(world) struct world w = ready_world(2, 3, 5);
+    for (uint32_t number = 1; number <= 5; number++)
+        world_job(&w, number)->seen.gpu = number > 3;
+    w.goal.replicas = 4;
+    world_run(&w, SETTLE_US);
+    assert_null(world_replica(&w, 3));
+}
+
 /* Closes the GPU of a single replica. Returns how many are ready afterwards, and at the worst. */
 static void moves(enum move_urgency urgency, uint32_t gpus, uint32_t ready, uint32_t fewest)
 {
@@ -667,6 +678,7 @@ int main(void)
         cmocka_unit_test(an_update_stops_at_its_first_failure_and_can_be_undone),
         cmocka_unit_test(a_drain_ends_with_a_fresh_count_of_zero_or_at_its_limit),
         cmocka_unit_test(the_newest_replica_goes_first_but_a_gpus_last_one_last),
+        cmocka_unit_test(scaling_down_takes_a_replica_from_the_fullest_gpu),
         cmocka_unit_test(a_replica_moves_without_a_gap_unless_its_gpu_is_unhealthy),
         cmocka_unit_test(it_sleeps_once_the_endpoint_confirms_and_wakes_for_a_request),
         cmocka_unit_test(a_request_or_a_silent_endpoint_calls_the_sleep_off),

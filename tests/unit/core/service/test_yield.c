@@ -217,6 +217,8 @@ static void only_a_stop_or_a_fault_cuts_a_request_off_when_making_room(void **st
         { CAUSE_YIELD, MOVE_NONE, false, true, 2, REPLICA_STOPPING },
         { CAUSE_YIELD, MOVE_NOW, false, false, 2, REPLICA_STOPPING },
         { CAUSE_MOVE, MOVE_SOON, false, false, 2, REPLICA_STOPPING },
+        { CAUSE_MOVE, MOVE_NONE, false, false, 59, REPLICA_DRAINING },
+        { CAUSE_MOVE, MOVE_NONE, false, false, 60, REPLICA_STOPPING },
         { CAUSE_MOVE, MOVE_SOON, true, false, 59, REPLICA_DRAINING },
         { CAUSE_MOVE, MOVE_SOON, true, false, 60, REPLICA_STOPPING },
     };

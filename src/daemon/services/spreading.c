@@ -1,0 +1,192 @@
+/*
+ * Spreads replicas that had to start on one GPU, as after a fault or on a busy server.
+ *
+ * One replica at a time moves from the fullest GPU, if its successor can start at once on a GPU with
+ * fewer replicas. The move is called off if the successor has to wait or fails, so it never costs
+ * the service a ready replica, and never takes a reservation.
+ */
+#include "daemon/services/internal.h"
+
+#include "base/macros.h"
+#include "core/messages/markers.h"
+#include "daemon/queue/queue.h"
+
+#define RECHECK_MIN_US CLOCK_SECOND
+#define RECHECK_COST_FACTOR 50 /* all checks together take at most 2% of the time */
+#define CALLED_OFF_PAUSE_US CLOCK_MINUTE
+#define FAILED_PAUSE_US CLOCK_HOUR
+
+static bool serves_on_gpu(const struct service *s, const struct replica *r)
+{
+    return replica_is_active(r) && r->state == REPLICA_READY && replica_held_placement(s, r);
+}
+
+/* The newest ready replica of the GPU with the most replicas; NULL if each is alone on its GPU. */
+static struct replica *most_crowded(const struct service *s)
+{
+    struct replica *found = NULL;
+    uint32_t most = 0;
+    for (struct replica *r = s->state.replicas; r < s->state.replicas + s->state.count; r++) {
+        uint32_t mates = serves_on_gpu(s, r) ? replica_gpu_mates(&s->state, r) : 0;
+        if (mates > most || (found && mates == most && r->serial > found->serial)) {
+            most = mates;
+            found = r;
+        }
+    }
+    return found;
+}
+
+static struct spread_outlook probe(struct service *s, const struct replica *r)
+{
+    struct job_attrs attrs = replica_attrs(s, &s->spec, r->number);
+    struct replica_hints hints = replica_hints_to_spread(s);
+    return replica_probe_spread(s->daemon, &attrs, &hints);
+}
+
+/* ---- moving ---- */
+
+static bool can_start_replicas(const struct service *s)
+{
+    if (s->rights.problem[0] || s->holds_back || s->state.sleep != SLEEP_AWAKE)
+        return false;
+    return gpus_have_snapshot(s->daemon) && !jobs_pause_reason(s->daemon);
+}
+
+static bool is_at_rest(const struct service *s, const struct replica *r)
+{
+    bool is_current = r->version == s->state.version && !r->successor;
+    return is_current && r->state == REPLICA_READY && !r->seen.move;
+}
+
+/* True if the service has the replicas that it wants, and none is on its way in or out. */
+static bool is_settled(const struct service *s)
+{
+    for (const struct replica *r = s->state.replicas; r < s->state.replicas + s->state.count; r++)
+        if (r->number != REPLICA_ENDPOINT && !is_at_rest(s, r))
+            return false;
+    return controller_state_count(&s->state, REPLICA_READY) == service_wanted(s);
+}
+
+static struct replica *find_mover(const struct service *s)
+{
+    for (struct replica *r = s->state.replicas; r < s->state.replicas + s->state.count; r++)
+        if (r->serial == s->spreading.mover && replica_is_active(r))
+            return r;
+    return NULL;
+}
+
+bool replica_spreads_out(const struct service *s, const struct replica *r)
+{
+    const struct replica *mover = r->successor ? find_mover(s) : NULL;
+    return mover && mover->number == r->number;
+}
+
+/* Otherwise a replica would return to the GPU on which it keeps failing. */
+static void note_failures(struct service *s, struct now now)
+{
+    for (const struct replica *r = s->state.replicas; r < s->state.replicas + s->state.count; r++) {
+        uint32_t enough = replica_spreads_out(s, r) ? 1 : AVOID_GPU_FAILURES;
+        if (replica_is_active(r) && !replica_has_loaded(r) && r->failures >= enough)
+            s->spreading.failed_until_us = now.boot_us + FAILED_PAUSE_US;
+    }
+}
+
+static bool move_can_go_on(const struct service *s, const struct replica *mover)
+{
+    const struct replica *successor = replica_partner(&s->state, mover);
+    if (!s->spec.spread || !is_at_rest(s, mover))
+        return false;
+    return successor && !successor->failures && !successor->seen.no_room;
+}
+
+static void continue_move(struct service *s, struct now now)
+{
+    struct replica *mover = find_mover(s);
+    if (mover && move_can_go_on(s, mover)) {
+        mover->seen.move = MOVE_IF_ROOM;
+        return;
+    }
+    s->spreading.mover = 0;
+    if (mover)
+        s->spreading.due_us = now.boot_us + CALLED_OFF_PAUSE_US;
+}
+
+static void begin_move(struct service *s, struct replica *r)
+{
+    struct replica_runtime *run = replica_runtime(s, r);
+    auto_free char *why = text_fmt("gpu%u has another replica of the service", r->seen.gpu);
+    text_fit(run->moves, sizeof run->moves, why);
+    r->seen.move = MOVE_IF_ROOM;
+    s->spreading.mover = r->serial;
+}
+
+static void look_for_move(struct service *s, struct now now)
+{
+    struct replica *r = most_crowded(s);
+    if (!r || !is_settled(s) || !can_start_replicas(s))
+        return;
+    int64_t begun_us = forecast_clock_us();
+    if (probe(s, r).obstacle == SPREAD_POSSIBLE)
+        begin_move(s, r);
+    int64_t pause_us =
+        (forecast_clock_us() - begun_us) * RECHECK_COST_FACTOR * (int64_t)services_count(s->daemon);
+    s->spreading.due_us = now.boot_us + MAX_OF(pause_us, RECHECK_MIN_US);
+}
+
+void service_follow_spread(struct service *s, struct now now)
+{
+    const struct service_spreading *spreading = &s->spreading;
+    note_failures(s, now);
+    if (spreading->mover)
+        continue_move(s, now);
+    else if (s->spec.spread && now.boot_us >= MAX_OF(spreading->due_us, spreading->failed_until_us))
+        look_for_move(s, now);
+}
+
+/* ---- the warning ---- */
+
+static void add_obstacle(struct service *s, const struct replica *r, struct now now, struct text *t)
+{
+    struct spread_outlook outlook = probe(s, r);
+    switch (outlook.obstacle) {
+    case SPREAD_POSSIBLE:
+        if (now.boot_us < s->spreading.failed_until_us)
+            text_add(t, "; a replica has failed to start, so none moves for an hour after that");
+        break;
+    case SPREAD_NO_GPU:
+        text_add(t, "; no further GPU can run a replica");
+        break;
+    case SPREAD_SERVICE_LIMIT:
+        text_addf(t, "; services may use only %u GPU%s (" MARKER_SERVICE_LIMIT " in divvy.yaml)",
+                  outlook.service_gpus, outlook.service_gpus == 1 ? "" : "s");
+        break;
+    case SPREAD_LAST_WHOLE_GPU:
+        text_add(t, "; the last whole GPU is left to jobs, unless " MARKER_SERVICE_LIMIT
+                    " is set in divvy.yaml");
+        break;
+    case SPREAD_OWNER_LIMIT:
+        text_add(t, "; moving one needs a further replica, which a quota does not allow now");
+        break;
+    case SPREAD_BUSY:
+        text_add(t, "; one will move when another GPU has room");
+        break;
+    }
+}
+
+void service_warn_shared_gpu(struct service *s, struct now now, struct text *t)
+{
+    const struct replica *r = most_crowded(s);
+    if (!r)
+        return;
+    uint32_t together = replica_gpu_mates(&s->state, r) + 1;
+    uint32_t ready = controller_state_count(&s->state, REPLICA_READY);
+    if (together >= ready)
+        text_addf(t, "all %u replicas would fail together with gpu%u", together, r->seen.gpu);
+    else
+        text_addf(t, "%u of %u replicas would fail together with gpu%u", together, ready,
+                  r->seen.gpu);
+    if (s->spreading.mover)
+        text_add(t, "; one is moving to another GPU");
+    else if (gpus_have_snapshot(s->daemon) && gpus_cached_inventory(s->daemon)->gpu_count > 1)
+        add_obstacle(s, r, now, t);
+}
