@@ -325,6 +325,12 @@ static bool fills(const struct request *r, const struct choice *c)
              r->compute_ppm >= profile_compute_ppm(c->gpu->gpu_model, c->profile) / 4 * 3));
 }
 
+/* Only a share can grow to --gpu-mem-max. */
+static bool prevents_borrowing(const struct request *r, const struct choice *slice)
+{
+    return r->mem_max_bytes > r->mem_bytes && r->mem_max_bytes > slice->profile->mem_bytes;
+}
+
 void choice_take(struct search_space *s, const struct request *r, const struct choice *c,
                  uint32_t task)
 {
@@ -348,5 +354,6 @@ struct choice choice_best(struct search_space *s, const struct request *r, bool 
         choice_offer_gpu(&best, &s->gpus[i], r, parts_only);
         offer_share(&share, &s->gpus[i], r);
     }
-    return share.gpu && !(best.gpu && fills(r, &best)) ? share : best;
+    bool prefers_slice = best.gpu && fills(r, &best) && !prevents_borrowing(r, &best);
+    return share.gpu && !prefers_slice ? share : best;
 }

@@ -60,6 +60,16 @@ static void add_earlier_stops(struct daemon *d, uint64_t id, struct text *t)
     text_add(t, " for a booking, a scheduled service, maintenance or an earlier reservation");
 }
 
+static void add_idle_options(struct text *t, const struct request *r)
+{
+    if (r->spread && r->count == 1)
+        text_addf(t, "%s--spread has no effect, because it separates only the --tasks of one job",
+                  t->len ? ". " : "");
+    if (r->or_7g && r->count > 1)
+        text_addf(t, "%s--or-7g has no effect, because a process can use only one slice",
+                  t->len ? ". " : "");
+}
+
 /* Notes for the submitter, or NULL. `limited`: the job got the default time limit. */
 static char *notes_of(struct daemon *d, const struct job_spec *s, uint64_t id, bool limited)
 {
@@ -75,6 +85,7 @@ static char *notes_of(struct daemon *d, const struct job_spec *s, uint64_t id, b
     auto_free char *terms = recall_terms(d, s);
     if (terms)
         text_addf(&t, "%s%s", t.len ? ". " : "", terms);
+    add_idle_options(&t, &s->request);
     submit_note_node(d, s, id, &t);
     submit_note_pairs(d, s, id, &t);
     const char *unenforced = submit_warn_limits(d, s);

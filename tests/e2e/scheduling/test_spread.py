@@ -38,3 +38,11 @@ def test_more_slices_than_a_card_has_come_from_several(four):
 def test_more_tasks_than_cards_cannot_be_spread(four):
     done = four.run("submit", "--slice", "1g.10gb:5", "--spread", "--", "true", check=False)
     assert done.returncode != 0 and "spread" in done.stderr, done.stderr
+
+
+def test_an_option_that_cannot_affect_the_placement_is_pointed_out(four):
+    def note(*options):
+        return four.run("submit", "--hold", *options, "--", "true").stderr
+    assert "--spread has no effect" in note("--slice", "1g.10gb", "--array", "0-3", "--spread")
+    assert "--or-7g has no effect" in note("--gpus", "2", "--or-7g")
+    assert "no effect" not in note("--slice", "1g.10gb:2", "--spread") + note("--gpus", "1", "--or-7g")

@@ -115,6 +115,8 @@ def test_a_slice_that_is_filled_goes_before_a_share(shared):
     assert cards(divvy, fills)[0].startswith("gpu1/1g.10gb@") and note is None
     wastes, note = submit(divvy, "--gpu-mem", "6G")
     assert cards(divvy, wastes) == ["gpu0/shared.6gb"] and note.startswith("GPU memory: 6.0 GiB of gpu0")
+    borrows, _ = submit(divvy, "--gpu-mem", "9G", "--gpu-mem-max", "16G")
+    assert cards(divvy, borrows) == ["gpu0/shared.9gb"], "a slice could not lend it anything"
 
 
 @pytest.mark.slow
