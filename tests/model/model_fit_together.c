@@ -214,7 +214,7 @@ static void check_jobs_that_fit(int rounds, size_t least_gpus, size_t most_gpus)
 static void test_jobs_that_fit_one_or_two_gpus_start_together(void **state)
 {
     (void)state;
-    check_jobs_that_fit(1000, 1, 2);
+    check_jobs_that_fit(3000, 1, 2);
 }
 
 static void test_jobs_that_fit_a_large_server_start_together(void **state)
@@ -234,7 +234,7 @@ static void roll_any_jobs(struct scene *s)
 static void test_the_first_jobs_that_fit_start_in_order(void **state)
 {
     (void)state;
-    for (int round = 0; round < dice_cases(600); round++) {
+    for (int round = 0; round < dice_cases(1500); round++) {
         struct scene s;
         size_t fit = 0;
         begin(&s, 1 + dice_below(&dice, 2), 1);
@@ -252,7 +252,7 @@ static void test_the_first_jobs_that_fit_start_in_order(void **state)
 static void test_no_reserved_start_becomes_later(void **state)
 {
     (void)state;
-    for (int round = 0; round < dice_cases(400); round++) {
+    for (int round = 0; round < dice_cases(1000); round++) {
         struct scene s;
         int64_t ends_us[JOBS_MAX + 1] = { 0 };
         begin(&s, 1 + dice_below(&dice, 2), 2 + (uint32_t)dice_below(&dice, 5));
@@ -275,6 +275,56 @@ static void test_no_reserved_start_becomes_later(void **state)
     }
 }
 
+static void add_job(uint64_t id, const char *user, const char *profile, const char *service)
+{
+    struct sched_job job = { .id = id,
+                             .uid = (uid_t)user[0],
+                             .user = user,
+                             .account = "lab",
+                             .request = ask_slices(profile, 1),
+                             .replica = service[0] ? 1 : 0 };
+    text_fit(job.service, sizeof job.service, service);
+    limits[id] = 0;
+    sched_add(queue, &job);
+}
+
+static void begin_idle(size_t gpus)
+{
+    struct sched_policy policy = SCHED_POLICY_DEFAULT;
+    policy.order.share = 0; /* first come, first served */
+    begin_server(&policy);
+    for (size_t i = 0; i < gpus; i++)
+        (void)inventory_add(&inv, gpu_model_a100_80());
+}
+
+/* Services may use only one of the two GPUs. */
+static void test_replicas_that_fit_one_gpu_start_together(void **state)
+{
+    (void)state;
+    begin_idle(2);
+    add_job(1, "alice", "2g.20gb", "chat");
+    add_job(2, "alice", "2g.20gb", "code");
+    add_job(3, "alice", "3g.40gb", "speech");
+    cycle();
+    assert_starts(1, 2, 3);
+}
+
+/* Room for job 2 would leave none for job 4. */
+static void test_no_room_is_left_for_a_job_that_its_limit_will_block(void **state)
+{
+    struct limits each_user = LIMITS_NONE;
+    (void)state;
+    begin_idle(1);
+    each_user.running = 1;
+    sched_set_limits(queue, NULL, &each_user);
+    add_job(1, "alice", "2g.20gb", "");
+    add_job(2, "alice", "4g.40gb", "");
+    add_job(3, "bob", "2g.20gb", "");
+    add_job(4, "carol", "3g.40gb", "");
+    cycle();
+    assert_starts(1, 3, 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -282,6 +332,9 @@ int main(void)
         cmocka_unit_test_teardown(test_jobs_that_fit_a_large_server_start_together, end_server),
         cmocka_unit_test_teardown(test_the_first_jobs_that_fit_start_in_order, end_server),
         cmocka_unit_test_teardown(test_no_reserved_start_becomes_later, end_server),
+        cmocka_unit_test_teardown(test_replicas_that_fit_one_gpu_start_together, end_server),
+        cmocka_unit_test_teardown(test_no_room_is_left_for_a_job_that_its_limit_will_block,
+                                  end_server),
     };
     dice = dice_new(1);
     return cmocka_run_group_tests(tests, NULL, NULL);
