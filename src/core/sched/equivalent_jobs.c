@@ -136,6 +136,14 @@ static bool is_adaptive(const struct sched *s, const struct sched_job *job)
     return s->policy.gpu_mem != GPU_MEM_SMALLEST && !job_is_replica(&job->facts);
 }
 
+/* True if a rule counts the users of such jobs; see spare_demand.h and equal_part.h. */
+static bool owner_matters(const struct sched *s, const struct request *r, bool long_job)
+{
+    bool wants_part = r->kind == REQUEST_SLICES || r->kind == REQUEST_BY_SIZE;
+    return (long_job && s->policy.long_jobs.spare_auto) ||
+           (wants_part && s->policy.gpu_mem == GPU_MEM_GROW);
+}
+
 struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
                                 const struct sched_job *job)
 {
@@ -148,7 +156,7 @@ struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
     request.adaptive = is_adaptive(s, job) && limits_allow_whole_gpu(counters, count);
     const struct window_user user = window_user_of(job);
     struct fit_query *q = query_get(s, &request, &requested, long_job, &user, replica_new(s, job));
-    bool per_user = long_job && s->policy.long_jobs.spare_auto; /* see spare_demand.h */
+    bool per_user = owner_matters(s, &request, long_job);
     bool may_reorder = job->next_of_all || l->account->inside == ACCOUNT_POLICY_USERS;
     int64_t next_wall_us = may_reorder ? job->next_wall_us : 0;
     for (struct job_group *sh = q->groups ? l->groups : NULL; sh; sh = sh->next)

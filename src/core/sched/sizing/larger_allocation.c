@@ -3,9 +3,11 @@
 
 #include <string.h>
 
+#include "base/macros.h"
 #include "core/job/charge.h"
 #include "core/plan/fit_test.h"
 #include "core/sched/long_jobs.h"
+#include "core/sched/sizing/equal_part.h"
 
 /* A dedicated allocation with at least this much compute for each task. */
 static struct request with_compute(const struct request *r, uint32_t compute_ppm)
@@ -114,6 +116,14 @@ static uint32_t memory_bound_ppm(struct sched *s, const struct inventory *inv,
     return q->request.count == 1 || room >= PPM / 2 ? PPM / 2 : 0;
 }
 
+/* Returns the least compute for each task that would give the job more than its equal part. */
+static uint32_t excess_compute_ppm(const struct sched *s, const struct inventory *inv,
+                                   const struct request *r, const struct gpu_model *model)
+{
+    size_t units = (equal_part_units(s, inv, model) + r->count - 1) / r->count;
+    return (uint32_t)((MIN_OF(units, (size_t)model->slices) + 1) * PPM / model->slices);
+}
+
 /* Returns the most compute below `below_ppm` of a profile within that memory fraction, or 0. */
 static uint32_t next_compute_ppm(const struct request *r, const struct gpu_model *model,
                                  uint32_t mem_ppm, uint32_t below_ppm)
@@ -198,20 +208,23 @@ void allocation_grow(struct sched *s, const struct inventory *inv, struct now no
         return;
     prefer_smaller_gpu(s, inv, e, now, d);
     const struct gpu_model *model = sliced_model(inv, &d->place);
-    if (!model)
-        return;
     const struct request *r = &e->group->query->request;
+    bool states_compute = r->compute_ppm && !r->auto_mem;
+    if (!model || states_compute)
+        return;
     uint32_t has_ppm = (uint32_t)(charge_compute_ppm(&d->place) / r->count);
     uint32_t mem_ppm = (uint32_t)(charge_mem_ppm(&d->place) / r->count);
     uint32_t bound_ppm = memory_bound_ppm(s, inv, e->group->query, model);
     bound_ppm = bound_ppm > mem_ppm ? bound_ppm : mem_ppm;
-    for (uint32_t ppm = PPM + 1; (ppm = next_compute_ppm(r, model, bound_ppm, ppm)) > has_ppm;) {
+    uint32_t excess_ppm = excess_compute_ppm(s, inv, r, model);
+    for (uint32_t ppm = excess_ppm; (ppm = next_compute_ppm(r, model, bound_ppm, ppm)) > has_ppm;) {
         struct request more = with_compute(r, ppm);
         struct sched_decision larger;
         if (place_larger(s, inv, e, &more, model, now, &larger) != FREE_GPU_TAKEN)
             continue;
         /* A layout may offer only a still larger slice. */
         if (charge_mem_ppm(&larger.place) <= (uint64_t)bound_ppm * r->count &&
+            charge_compute_ppm(&larger.place) < (uint64_t)excess_ppm * r->count &&
             soft_limit_allows(s, e->group, &larger.place)) {
             replace_decision(d, &larger);
             return;

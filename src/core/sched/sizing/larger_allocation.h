@@ -17,10 +17,13 @@
  * With room of two GPUs it may have a whole one, and otherwise a half, even under a backlog: smaller
  * slices complete more work, but jobs end later. Several tasks need room of a half each to grow.
  *
+ * A job also grows to at most an equal part of the server among its users (equal_part.h).
+ *
  * No job partitions the last free GPU of a model if it fits on an idle GPU with less memory.
  *
  * Within that bound it gets the profile with the most compute that fits now: 4g.40gb, not 3g.40gb.
- * Interactive jobs, replicas, preemptors and requests with `exact` do not grow, nor do shares.
+ * Interactive jobs, replicas, preemptors and shares do not grow, nor do jobs with --exact or
+ * --gpu-compute.
  */
 #ifndef DIVVY_CORE_SCHED_SIZING_LARGER_ALLOCATION_H
 #define DIVVY_CORE_SCHED_SIZING_LARGER_ALLOCATION_H

@@ -7,7 +7,7 @@
 
 #define HOUR CLOCK_HOUR
 #define WEEK (7 * CLOCK_DAY)
-enum { ALICE, BOB, CAROL };
+enum { ALICE, BOB, CAROL, DAVE };
 
 static void begin_policy(bool spare_auto, enum sched_gpu_mem gpu_mem, size_t a100s, size_t rtx4090s)
 {
@@ -49,7 +49,9 @@ static struct request on(const char *gpu, struct request r)
 
 static struct sched_job job_of(uint64_t id, uid_t user, int64_t limit_us, struct request r)
 {
-    static const char *const names[] = { "alice", "bob", "carol" };
+    static const char *const names[] = {
+        "alice", "bob", "carol", "dave", "erin", "frank", "grace"
+    };
     limits[id] = limit_us;
     return (struct sched_job){ .id = id,
                                .uid = 1000 + user,
@@ -388,6 +390,81 @@ static void a_backlog_gets_halves(void **state)
         enqueue(job_of(id, ALICE, HOUR, ask_mem(8)));
     cycle();
     assert_starts(1, 2, 3, 4);
+}
+
+static void users_who_wait_together_get_equal_parts(void **state)
+{
+    static const struct {
+        uid_t users;
+        const char *first_gets;
+    } cases[] = { { 2, "4g.40gb" }, { 4, "2g.20gb" }, { 7, "1g.10gb" } };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        begin(1);
+        for (uid_t user = 0; user < cases[i].users; user++)
+            enqueue(job_of(1 + user, user, HOUR, ask_mem(8)));
+        cycle();
+        assert_string_equal(held_by(1), cases[i].first_gets);
+        for (uint64_t id = 1; id <= cases[i].users; id++)
+            assert_string_not_equal(held_by(id), "nothing");
+        end_server(state);
+    }
+}
+
+static void the_users_of_one_account_count_singly(void **state)
+{
+    (void)state;
+    begin(1);
+    sched_set_account(queue, &(struct sched_account_config){
+                                 .name = "lab", .weight = 1, .inside = ACCOUNT_POLICY_FIFO });
+    for (uid_t user = 0; user < 7; user++) {
+        struct sched_job job = job_of(1 + user, user, HOUR, ask_mem(8));
+        job.account = "lab";
+        enqueue(job);
+    }
+    cycle();
+    assert_starts(1, 2, 3, 4, 5, 6, 7);
+}
+
+static void the_users_of_running_slices_count(void **state)
+{
+    (void)state;
+    begin(1);
+    submit(1, ALICE, HOUR, ask_slices("1g.10gb", 1));
+    submit(2, BOB, HOUR, ask_slices("1g.10gb", 1));
+    submit(3, CAROL, HOUR, ask_slices("1g.10gb", 1));
+    submit(4, DAVE, HOUR, ask_mem(8));
+    assert_string_equal(held_by(4), "2g.20gb");
+}
+
+static void other_gpus_and_their_users_do_not_count(void **state)
+{
+    (void)state;
+    begin_auto(1, 2);
+    submit(1, ALICE, HOUR, on("4090", ask_mem(8)));
+    submit(2, BOB, HOUR, on("4090", ask_mem(8)));
+    submit(3, BOB, HOUR, on("4090", ask_mem(8)));
+    submit(4, CAROL, HOUR, ask_mem(8));
+    assert_string_equal(held_by(4), "4g.40gb");
+    end(4);
+    for (uid_t user = ALICE; user <= DAVE; user++)
+        enqueue(job_of(5 + user, user, HOUR, on("a100", ask_mem(8))));
+    cycle();
+    for (uint64_t id = 5; id <= 8; id++)
+        assert_string_not_equal(held_by(id), "nothing");
+}
+
+static void a_stated_compute_keeps_its_size_but_a_measured_one_grows(void **state)
+{
+    struct request r = ask_mem(8);
+    (void)state;
+    begin(1);
+    r.compute_ppm = PPM / 10;
+    submit(1, ALICE, HOUR, r);
+    assert_string_equal(held_by(1), "1g.10gb");
+    end(1);
+    r.auto_mem = true;
+    submit(2, ALICE, HOUR, r);
+    assert_string_equal(held_by(2), "4g.40gb");
 }
 
 static void interactive_and_exact_jobs_keep_their_size(void **state)
@@ -744,6 +821,11 @@ int main(void)
         TEST(no_compute_is_stranded),
         TEST(the_size_follows_the_room),
         TEST(a_backlog_gets_halves),
+        TEST(users_who_wait_together_get_equal_parts),
+        TEST(the_users_of_one_account_count_singly),
+        TEST(the_users_of_running_slices_count),
+        TEST(other_gpus_and_their_users_do_not_count),
+        TEST(a_stated_compute_keeps_its_size_but_a_measured_one_grows),
         TEST(interactive_and_exact_jobs_keep_their_size),
         TEST(growth_stays_within_limits),
         TEST(an_exact_job_waits_for_its_size_beside_a_free_gpu),

@@ -1,0 +1,66 @@
+/* Counts the users of slices, and the GPUs that they divide. */
+#include "core/sched/sizing/equal_part.h"
+
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/macros.h"
+
+static bool has_model(const struct inventory_gpu *c, const struct gpu_model *model)
+{
+    return c && strcmp(c->gpu.gpu_model.name, model->name) == 0;
+}
+
+static size_t count_gpus(const struct inventory *inv, const struct gpu_model *model)
+{
+    size_t count = 0;
+    for (const struct inventory_gpu *c = inv->gpus; c < inv->gpus + inv->gpu_count; c++)
+        count += has_model(c, model) && inventory_gpu_closed(c) == GPU_OPEN;
+    return count;
+}
+
+static bool wants_slice(const struct fit_query *q, const struct gpu_model *model)
+{
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    if (q->request.kind != REQUEST_SLICES && q->request.kind != REQUEST_BY_SIZE)
+        return false;
+    return request_fits(&q->request, model, fits) && fits[0].profile && fits[0].dominant_ppm < PPM;
+}
+
+static bool runs_on(const struct entry *e, const struct inventory *inv,
+                    const struct gpu_model *model)
+{
+    const struct placement *p = &e->run->place;
+    for (size_t i = 0; i < p->count; i++)
+        if (has_model(inventory_gpu(inv, p->items[i].ordinal), model))
+            return true;
+    return false;
+}
+
+/* Stops counting at `most`, so that the cost does not grow with the queue. */
+static size_t count_users(const struct sched *s, const struct inventory *inv,
+                          const struct gpu_model *model, size_t most)
+{
+    AUTO(map) struct map users = MAP_INIT;
+    for (struct fit_query *q = s->queries; q && users.count < most; q = q->next) {
+        struct job_group *g;
+        size_t i = 0;
+        if (!q->waiting.count || q->never || !wants_slice(q, model))
+            continue;
+        while (users.count < most && (g = heap_next_at_most(&q->waiting, INT64_MAX, &i)))
+            map_put(&users, g->uid, g);
+    }
+    for (const struct entry *e = s->runs; e && users.count < most; e = e->right)
+        if (!map_get(&users, e->group->uid) && runs_on(e, inv, model) &&
+            wants_slice(e->group->query, model))
+            map_put(&users, e->group->uid, e->group);
+    return users.count;
+}
+
+size_t equal_part_units(const struct sched *s, const struct inventory *inv,
+                        const struct gpu_model *model)
+{
+    size_t units = count_gpus(inv, model) * model->slices;
+    size_t users = MAX_OF(count_users(s, inv, model, units), (size_t)1);
+    return (units + users - 1) / users;
+}
