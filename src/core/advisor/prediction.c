@@ -3,6 +3,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "core/efficiency/right_size.h"
 #include "core/replay/stats.h"
 
 /* ---- figures ---- */
@@ -119,10 +120,23 @@ static struct request request_by_profile(const struct size_class *c, const struc
     return r;
 }
 
+static bool has_whole_gpu(const struct inventory *layout)
+{
+    for (size_t i = 0; i < layout->gpu_count; i++)
+        if (layout->gpus[i].mode == MODE_WHOLE)
+            return true;
+    return false;
+}
+
 struct request prediction_request(const struct study *s, const struct size_class *c,
                                   const struct inventory *layout)
 {
-    return s->by_profile ? request_by_profile(c, layout) : c->request;
+    struct measured_use use = { c->peak_bytes, c->load_percent / 100.0, 1 };
+    if (s->by_profile)
+        return request_by_profile(c, layout);
+    if (!c->profile || has_whole_gpu(layout)) /* a job with --exact would wait beside that GPU */
+        return c->request;
+    return right_size_slice_advice(c->model, c->profile, &use);
 }
 
 static void resize_jobs(const struct study *s, const struct sample *sample,

@@ -284,6 +284,8 @@ void auto_size_add_options(struct text *t, const struct inventory *inv, const st
     estimate.earlier_measured = estimate.later_measured = true;
     const struct gpu *gpu = find_part(inv, old, estimate, &size);
     struct request r = auto_size_request(inv, old, estimate, false);
+    if (gpu && r.kind == REQUEST_BY_SIZE)
+        r = size.advised;
     r.mem_bytes = request_memory_bytes(&r);
     if (r.kind == REQUEST_GPUS)
         text_addf(t, "--gpus 1%s%s", r.or_7g ? " --or-7g" : "", r.mem_bytes ? " " : "");

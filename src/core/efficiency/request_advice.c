@@ -147,7 +147,7 @@ static bool advise_memory(const struct recent_jobs *r, const struct gpu *gpu,
         return false;
     a->under_bytes = (use.peak_bytes / GIB + 1) * GIB;
     a->slowdown = size.slowdown;
-    right_size_add_options(&options, &size.request, &gpu->gpu_model, size.profile);
+    right_size_add_options(&options, &size.advised, &gpu->gpu_model, size.profile);
     if (!limits_suffice(r, a)) {
         text_add(&options, " --time ");
         text_add_limit(&options, advised_limit_us(r, a));

@@ -83,6 +83,18 @@ struct request right_size_slice_request(const struct gpu_model *model, const str
     return r;
 }
 
+struct request right_size_slice_advice(const struct gpu_model *model, const struct profile *p,
+                                       const struct measured_use *use)
+{
+    struct request r = right_size_slice_request(model, p, use->peak_bytes);
+    bool light = use->load * use->fraction * PPM < profile_compute_ppm(model, p);
+    if (!light || r.compute_ppm)
+        return r;
+    r.exact = true;
+    r.mem_bytes = MIN_OF(r.mem_bytes, p->mem_bytes / MIB * MIB); /* --exact allows no slack */
+    return r;
+}
+
 /* Rounded up to a tenth, apart from the rounding error of fractions in ppm. */
 static double slowdown_on(const struct measured_use *use, double fraction)
 {
@@ -120,10 +132,10 @@ static bool find_slice(const struct gpu_model *model, const struct measured_use 
         double slowdown = slowdown_on(use, right_size_slice_fraction(model, p));
         if (slowdown > RIGHT_SIZE_SLOWDOWN_MAX)
             continue;
-        *ret =
-            (struct right_size){ .profile = p,
-                                 .slowdown = slowdown,
-                                 .request = right_size_slice_request(model, p, use->peak_bytes) };
+        *ret = (struct right_size){ .profile = p,
+                                    .slowdown = slowdown,
+                                    .request = right_size_slice_request(model, p, use->peak_bytes),
+                                    .advised = right_size_slice_advice(model, p, use) };
         return true;
     }
     return false;
@@ -142,6 +154,7 @@ bool right_size_find_share(const struct gpu *gpu, const struct measured_use *use
             .slowdown = slowdown,
             .request = { .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = bytes },
         };
+        ret->advised = ret->request;
         return true;
     }
     return false;
@@ -166,4 +179,6 @@ void right_size_add_options(struct text *t, const struct request *r, const struc
                   mib % 1024 ? "M" : "G");
     if (r->compute_ppm)
         text_addf(t, " --gpu-compute %u/%u", p->slices, model->slices);
+    if (r->exact)
+        text_add(t, " --exact");
 }

@@ -8,7 +8,7 @@
  *
  *     struct right_size size;
  *     if (right_size_find(gpu, &(struct measured_use){ peak_bytes, 0.45, 1 }, true, &size))
- *         right_size_add_options(&t, &size.request, &gpu->gpu_model, size.profile);
+ *         right_size_add_options(&t, &size.advised, &gpu->gpu_model, size.profile);
  */
 #ifndef DIVVY_CORE_EFFICIENCY_RIGHT_SIZE_H
 #define DIVVY_CORE_EFFICIENCY_RIGHT_SIZE_H
@@ -29,6 +29,7 @@ struct right_size {
     uint32_t tenants;              /* a share: how many of them fit on the GPU */
     double slowdown;               /* at worst, rounded up to a tenth; 1 or more */
     struct request request;        /* by size */
+    struct request advised;        /* what its owner should write; see right_size_slice_advice */
 };
 
 /* Returns the peak plus the safety margin. */
@@ -48,6 +49,13 @@ double right_size_smallest_fit_slowdown(const struct gpu *gpu, const struct meas
 /* Returns the request by size that selects the profile for that peak (0: all of its memory). */
 struct request right_size_slice_request(const struct gpu_model *model, const struct profile *p,
                                         uint64_t peak_bytes);
+
+/*
+ * The same as advice to a user. A job is light if the profile's compute covers its load. Its request
+ * then keeps it from growing, with `exact` unless it states the compute.
+ */
+struct request right_size_slice_advice(const struct gpu_model *model, const struct profile *p,
+                                       const struct measured_use *use);
 
 /* Appends "--slice 1g.10gb" or "--gpu-mem 7G --gpu-compute 3/7". `p` is NULL for a share. */
 void right_size_add_options(struct text *t, const struct request *r, const struct gpu_model *model,

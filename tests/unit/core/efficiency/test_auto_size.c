@@ -94,7 +94,7 @@ static void a_mig_gpu_is_sized_by_its_mode(void **state)
     c->mode = MODE_SLICES;
     gpu_turn(c, true);
     expect(0, 0, "--gpus 1 --or-7g");
-    expect(5, 10, "--gpu-mem 6G");
+    expect(5, 10, "--gpu-mem 6G --exact");
     expect(5, 25, "--gpu-mem 6G --gpu-compute 2/7");
     gpu_cut(c, "1g.10gb", 0, 0);
     gpu_cut(c, "3g.40gb", 4, 0);

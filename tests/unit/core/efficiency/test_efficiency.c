@@ -199,8 +199,19 @@ static void memory_advice_names_its_evidence(void **state)
         repeat(&r, 1, used(outliers[i]));
         expect_advice(&r, ADVICE_GPU_MEMORY,
                       "9 of your last 10 completed jobs used under 8 GiB of GPU memory; ask for "
-                      "--gpu-mem 9G");
+                      "--gpu-mem 9G --exact");
     }
+}
+
+/* A 1g.10gb has 9.5 GiB, so "10G --exact" would select a larger slice. */
+static void the_advice_for_a_light_job_selects_its_slice(void **state)
+{
+    (void)state;
+    struct recent_jobs r = { .completed = 0 };
+    repeat(&r, 10, used(8.5));
+    expect_advice(&r, ADVICE_GPU_MEMORY,
+                  "All of your last 10 completed jobs used under 9 GiB of GPU memory; ask for "
+                  "--gpu-mem 9728M --exact");
 }
 
 static void a_smaller_request_comes_with_a_limit_that_allows_for_its_slowdown(void **state)
@@ -331,6 +342,7 @@ int main(void)
         cmocka_unit_test(a_job_counts_once_however_many_gpus_it_has),
         cmocka_unit_test(completion_runs_from_eligibility_to_the_last_attempt),
         cmocka_unit_test(memory_advice_names_its_evidence),
+        cmocka_unit_test(the_advice_for_a_light_job_selects_its_slice),
         cmocka_unit_test(a_smaller_request_comes_with_a_limit_that_allows_for_its_slowdown),
         cmocka_unit_test(the_advised_limit_suffices_on_the_smallest_fit),
         cmocka_unit_test(weak_evidence_gives_no_advice),
