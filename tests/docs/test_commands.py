@@ -278,7 +278,7 @@ def test_nothing_is_left_out_without_need() -> None:
     assert [word for word in INLINE if not any(one.startswith(word) for one in said)] == []
 
 
-@pytest.mark.parametrize("script", ["advise", "policy", "policy-input"])
+@pytest.mark.parametrize("script", ["advise", "policy", "policy-input", "utilization"])
 def test_the_help_of_a_benchmark_can_contain_percentages(script: str) -> None:
     """The performance page leaves the methods and assumptions to these texts."""
     assert re.search(r"\d%[^%]", harness.run(harness.SOURCE / "bench" / script, "--help").stdout)
