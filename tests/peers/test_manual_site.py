@@ -59,6 +59,13 @@ def test_no_bold_text_keeps_its_asterisks(pages):
     assert [name for name in prose if "**" in prose[name]] == []
 
 
+@pytest.mark.parametrize("name", ["/README.zh-CN.html", "/zh-CN/user-guide.html"])
+def test_the_menus_have_the_language_of_the_page(pages, name):
+    for english, chinese in ("On this page", "本页目录"), ("Search", "搜索"), ("Administration", "管理（英文）"):
+        assert f">{chinese}<" in pages[name] and f">{english}<" not in pages[name]
+        assert f">{english}<" in pages["/user/jobs.html"] and chinese not in pages["/user/jobs.html"]
+
+
 def test_no_page_embeds_a_file_of_another_host(pages):
     assert [name for name in pages if re.search(r'<(?!a )\w+ [^>]*(src|href)="(\w+:)?//', pages[name])] == []
 
