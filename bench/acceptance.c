@@ -30,8 +30,8 @@
  *   the same, ties by score after one slice ends        91.3  92.6  90.5  89.9
  *   the same, ties by score after any subset ends       91.3  92.5  90.5  90.2
  *
- * core/plan/mig_occupancy.h and core/plan/greedy_search.c implement the second to last rule; the
- * last must examine every subset of slices. Any weight from 20 to 30 does equally well. Using the
+ * core/plan/mig_occupancy.h and core/plan/task_choice.c implement the rule with u (u + 4), without
+ * a tie-breaker, which gains too little. Any weight from 20 to 30 does equally well. Using the
  * score for the placement within the GPU too makes 24 of the 113 creation orders on an empty GPU
  * fail instead of 15. Weights for 8 and for 22 features of a GPU, fitted to the result by random
  * search, reached 91.4 92.6 90.6 90.2, so scoring GPUs individually has little left to gain. On one
@@ -271,26 +271,9 @@ static double merit_capability(const struct state *before, const struct state *a
     return units_of_places(&after->o) - units_of_places(&before->o);
 }
 
-/*
- * Returns 16 times the weighted mean of the current score (weight 5) and the score after each
- * single slice is removed (weight 1).
- */
-static uint32_t expected_score(const struct state *s)
-{
-    uint32_t sum = 5 * occupancy_score(&s->o, &gpu_model), n = 5;
-    for (int i = 0; i < PLACES; i++)
-        if (s->without[i] != NOWHERE) {
-            sum += occupancy_score(&states[s->without[i]].o, &gpu_model);
-            n++;
-        }
-    return 16 * sum / n;
-}
-
 static double merit_score(const struct state *before, const struct state *after)
 {
-    double now =
-        (double)occupancy_score(&after->o, &gpu_model) - occupancy_score(&before->o, &gpu_model);
-    return 1e6 * now + (double)expected_score(after) - expected_score(before);
+    return (double)occupancy_score(&after->o, &gpu_model) - occupancy_score(&before->o, &gpu_model);
 }
 
 static void fill_rule(struct rule *r, const char *name, spot_fn *where, merit_fn *merit)
