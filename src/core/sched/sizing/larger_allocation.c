@@ -120,7 +120,7 @@ static uint32_t memory_bound_ppm(struct sched *s, const struct inventory *inv,
 static uint32_t excess_compute_ppm(const struct sched *s, const struct inventory *inv,
                                    const struct request *r, const struct gpu_model *model)
 {
-    size_t units = (equal_part_units(s, inv, model) + r->count - 1) / r->count;
+    size_t units = equal_part_units(s, inv, model) / r->count;
     return (uint32_t)((MIN_OF(units, (size_t)model->slices) + 1) * PPM / model->slices);
 }
 

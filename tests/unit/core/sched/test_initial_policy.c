@@ -436,6 +436,23 @@ static void the_users_of_running_slices_count(void **state)
     assert_string_equal(held_by(4), "2g.20gb");
 }
 
+/* Each of six users has five units, and four tasks on 2g.20gb would take eight. */
+static void the_tasks_of_a_job_divide_its_part(void **state)
+{
+    struct request tasks = ask_mem(8);
+    (void)state;
+    begin(4);
+    for (uid_t user = 1; user <= 5; user++)
+        submit(user, user, HOUR, ask_slices("1g.10gb", 1));
+    tasks.count = 4;
+    submit(6, ALICE, HOUR, tasks);
+    assert_string_equal(held_by(6), "1g.10gb");
+    end(6);
+    tasks.count = 2;
+    submit(7, ALICE, HOUR, tasks);
+    assert_string_equal(held_by(7), "2g.20gb");
+}
+
 static void other_gpus_and_their_users_do_not_count(void **state)
 {
     (void)state;
@@ -824,6 +841,7 @@ int main(void)
         TEST(users_who_wait_together_get_equal_parts),
         TEST(the_users_of_one_account_count_singly),
         TEST(the_users_of_running_slices_count),
+        TEST(the_tasks_of_a_job_divide_its_part),
         TEST(other_gpus_and_their_users_do_not_count),
         TEST(a_stated_compute_keeps_its_size_but_a_measured_one_grows),
         TEST(interactive_and_exact_jobs_keep_their_size),
