@@ -179,9 +179,12 @@ static bool gather_reserved(struct company *c)
         refused = 0;
         if (!begin(c))
             return false;
-        for (size_t i = 0; i < all->count; i++)
-            if ((c->movable & ~own) >> i & 1 && !join(c, all->list[i].entry))
-                refused |= UINT64_C(1) << i;
+        uint64_t others = c->movable & ~own;
+        for (size_t i = 0; i < all->count; i++) {
+            uint64_t bit = UINT64_C(1) << i;
+            if ((others & bit) && !join(c, all->list[i].entry))
+                refused |= bit;
+        }
     } while (refused);
     return true;
 }
