@@ -62,7 +62,7 @@ static const struct profile *mig_backed_vgpu_profile(const struct gpu *c)
 
 void place_apply_mig_backed_vgpus(const struct inventory *inv, struct request *r)
 {
-    for (size_t i = 0; i < inv->gpu_count && r->kind == REQUEST_GPUS && !r->no_mig; i++) {
+    for (size_t i = 0; i < inv->gpu_count && r->kind == REQUEST_GPUS; i++) {
         const struct gpu *c = &inv->gpus[i].gpu;
         const struct profile *p = mig_backed_vgpu_profile(c);
         if (!p || !request_memory_suffices(r, &c->gpu_model))

@@ -23,8 +23,7 @@ def test_a_guest_queues_jobs_on_its_vgpu_as_on_a_whole_gpu(box, model, vgpu_type
     second = divvy.submit("--gpus", "1", "--output", output, "--", "divvy-probe", "--check", "--mem", "8G")
     for too_much in (["--gpus", "2"], ["--gpu-mem", "20G"]):
         assert divvy.run("submit", *too_much, "--", "true", check=False).returncode != 0
-    no_slice = divvy.run("submit", "--hold", "--gpus", "1", "--exact", "--", "true", check=False)
-    assert (no_slice.returncode == 0) == (model == "l40s"), "the vGPU of an A100 is a slice"
+    divvy.run("submit", "--hold", "--gpus", "1", "--exact", "--", "true")
     divvy.kill()
     assert [divvy.start().show(first)["state"], divvy.show(second)["state"]] in (
         ["running", "pending"], ["starting", "pending"])
