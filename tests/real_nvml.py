@@ -27,6 +27,17 @@ def skip(why):
     pytest.skip(f"needs the simulated NVML: {why}")
 
 
+def numbers(version):
+    return [int(part) for part in version.split(".")]
+
+
+def supports(model):
+    """Whether the driver is new enough for this GPU model, which is a file name in boards/ or anything else."""
+    description = TESTS.parent / "boards" / f"{model}.yaml"
+    oldest = description.is_file() and re.search(r'^min_driver: "?([\d.]+)', description.read_text(), re.MULTILINE)
+    return not (DIRECTORY and oldest) or numbers(oldest[1]) <= numbers(VERSION)
+
+
 def sim_arguments(words):
     """The arguments of a divvy-sim command, for a machine with the real library."""
     if not DIRECTORY:
@@ -40,6 +51,9 @@ def sim_arguments(words):
         skip(f"the stand-in lacks {lacking}")
     if command != "up":
         return words
+    for model in (word.partition(":")[0] for word in arguments):
+        if not supports(model):
+            skip(f"{model} needs a newer driver")
     if "--driver" not in arguments:
         return (*words, "--driver", VERSION)
     wanted = arguments[arguments.index("--driver") + 1]

@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 import harness
+import real_nvml
 from layouts import (BUSY, DIFFERS, IMPOSSIBLE, INVALID, LAB, PARTIAL, RESET, apply, end, faults, journal,
                      layout, modes, opener, places, slices)
 
@@ -310,7 +311,7 @@ def test_full_cards_of_every_board_are_read_back_as_they_were_asked_for(box):
     """Through the driver's door: the most slices, and two halves; and back again exactly."""
     boards = cuttable_boards()
     assert len(boards) > 10
-    for board in boards:
+    for board in filter(real_nvml.supports, boards):
         box.machine.down()
         box.machine.up(board)
         labels = json.loads(box.divvy.run("mig-parted", "generate-config", "-o", "json").stdout)[

@@ -117,6 +117,17 @@ def test_other_faults_of_one_card_lead_to_the_next_too(box, divvy, fault, held):
     box.machine.sim("fault", f"gpu{held}", "none")
 
 
+@pytest.mark.slow
+def test_a_hanging_gpu_does_not_keep_an_h100_beside_it_from_being_sliced(box):
+    box.machine.up("h100-80gb-sxm:2")
+    box.divvy.configure("mode_hold: 0s\ndriver_timeout: 3s\ncards: {default: {pool: queue, mode: auto}}\n")
+    divvy = box.divvy.start()
+    box.machine.sim("fault", "gpu0", "hang")
+    done = divvy.wait(submit(divvy, "--slice", "7g.80gb"), patience=4 * harness.PATIENCE)
+    assert done["state"] == "completed" and at(done) == 1
+    box.machine.sim("fault", "gpu0", "none")
+
+
 MIG_ON = "gpus: [{gpu: gpu0, slices: [7g.80gb]}]"
 
 
