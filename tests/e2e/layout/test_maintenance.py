@@ -12,6 +12,7 @@ import real_nvml
 from layouts import BUSY, PARTIAL, apply, end, opener, places, slices
 from short_jobs import blocker, let_go
 
+DRIVER = real_nvml.VERSION or "550.163.01"
 KEPT = "cards:\n- {card: all, mode: slices, slices: [2g.20gb@0, 3g.40gb@4]}\n"
 
 
@@ -323,8 +324,8 @@ def test_a_fabric_manager_of_another_version_keeps_the_cards_out(box, told):
     box.machine.sim("reload")
     done = box.divvy.run("maintenance", "end", check=False)
     assert done.returncode == 1 and "535.104.05" in done.stderr and phase(box) == "away"
-    assert "fabric manager does not match driver version 550.163.01" in done.stderr
-    manager.write_text("#!/bin/sh\necho 'Fabric Manager version is : 550.163.01'\n")
+    assert f"fabric manager does not match driver version {DRIVER}" in done.stderr
+    manager.write_text(f"#!/bin/sh\necho 'Fabric Manager version is : {DRIVER}'\n")
     box.divvy.run("maintenance", "end")
     assert places(box) == before
     job = box.divvy.submit("--slice", "3g.40gb", "-o", "/dev/null", "--", "true")
@@ -336,7 +337,7 @@ def test_a_kernel_module_of_another_version_is_named(box, told):
     module = box.machine.folder / "root/proc/driver/nvidia/version"
     text = module.read_text()
     module.chmod(0o644)
-    module.write_text(text.replace("550.163.01", "535.104.05"))
+    module.write_text(text.replace(DRIVER, "535.104.05"))
     done = box.divvy.run("maintenance", "end", check=False)
     assert done.returncode == 1 and "535.104.05" in done.stderr and phase(box) == "away"
     module.write_text(text)

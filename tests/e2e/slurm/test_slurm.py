@@ -159,9 +159,10 @@ def test_the_mode_of_another_gpu_does_not_change_the_totals(box, site):
     for pool, mode, gpus in (("queue", "shared", 2), ("slurm", "whole", 2), ("queue", "auto", 1)):
         box.divvy.run("pool", "gpu1", pool)
         box.divvy.run("mode", "gpu1", mode)
-        assert sync(box, site, f"Gres=unit:mem:{8 * gpus},mig:1g.10gb:7,mig:none:{18 * gpus - 7} State=IDLE") == [
-            f"gres=unit:mem:8,unit:none:{8 * gpus - 8},mig:1g.10gb:7,mig:2g.20gb:3,mig:3g.40gb:2,"
-            f"mig:4g.40gb:1,mig:7g.80gb:1,mig:1g.20gb:4,mig:none:{18 * gpus - 18}"]
+        (update,) = sync(box, site, f"Gres=unit:mem:{8 * gpus},mig:1g.10gb:7,mig:none:{18 * gpus - 7} State=IDLE")
+        expected = (f"gres=unit:mem:8,unit:none:{8 * gpus - 8},mig:1g.10gb:7,mig:2g.20gb:3,mig:3g.40gb:2,"
+                    f"mig:4g.40gb:1,mig:7g.80gb:1,mig:1g.20gb:4,mig:none:{18 * gpus - 18}")
+        assert sorted(update.split(",")) == sorted(expected.split(","))  # drivers differ in the order of profiles
 
 
 def test_maintenance_of_a_whole_gpu_drains_the_node(box, site):
