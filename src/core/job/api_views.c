@@ -17,7 +17,7 @@
 #include "core/job/job_field_table.h"
 #include "core/job/job_json.h"
 #include "core/job/job_params.h"
-#include "core/job/start/private_paths.h"
+#include "core/job/start/failed_start.h"
 
 #define TEXT_FIELD_MAX (2u << 20) /* in a response; the longest field is a script */
 #define WHY_ITEMS_MAX 4096
@@ -228,26 +228,20 @@ static const struct json_row view_rows[] = {
     { NULL },
 };
 
-static void hide_paths(json_t *j)
-{
-    private_paths_hide(json_object_get(j, "reason"));
-    private_paths_hide(json_object_get(j, "reason_facts"));
-    private_paths_hide(json_object_get(j, "exit"));
-}
-
 json_t *job_view_to_json(const struct job_view *v, enum job_visibility whom)
 {
     json_t *j = json_object();
     job_fields_put(j, v, JOB_FORM_VIEW);
     json_table_put(j, view_rows, v);
-    const char *lists = whom == JOB_VIEW_PRIVATE || v->shows_params ? v->params : NULL;
+    bool is_for_owner = whom == JOB_VIEW_PRIVATE || v->shows_params;
+    const char *lists = is_for_owner ? v->params : NULL;
     json_t *values = job_params_values(lists, v->indices ? JOB_PARAMS_LISTS : v->array_index);
     if (values)
         json_put(j, "params", values);
     if (whom == JOB_VIEW_PRIVATE)
         put_private(j, v, v->indices ? NULL : values);
-    else
-        hide_paths(j);
+    if (!is_for_owner)
+        failed_start_hide_in_job(j, v);
     return j;
 }
 
@@ -286,10 +280,10 @@ json_t *job_view_to_brief_json(const struct job_view *v)
 {
     auto_json json_t *all = job_view_to_json(v, JOB_VIEW_PUBLIC);
     json_t *j = json_object();
-    if (v->why) {
+    if (v->why)
         json_put(all, "reason_facts", brief_facts(v->why));
-        private_paths_hide(json_object_get(all, "reason_facts"));
-    }
+    if (!v->shows_params)
+        failed_start_hide_in_job(all, v);
     for (size_t i = 0; i < ARRAY_LEN(brief_keys); i++) {
         json_t *value = json_object_get(all, brief_keys[i]);
         if (value && !json_is_null(value) && !json_is_false(value))

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "core/job/start/private_paths.h"
+#include "core/job/start/failed_start.h"
 #include "daemon/handlers/history_worker.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/filter/filter.h"
@@ -120,7 +120,7 @@ int handlers_view_job(struct daemon *d, uint64_t id, struct job_view *ret, struc
 
 /* ---- daemon status, pending reasons ---- */
 
-void handlers_view_status(struct daemon *d, struct daemon_view *ret)
+void handlers_view_status(struct daemon *d, const struct api_caller *who, struct daemon_view *ret)
 {
     auto_free char *problem = phrase_driver_error(gpus_driver_error(d), WORDING_RELEASED);
     *ret =
@@ -143,7 +143,7 @@ void handlers_view_status(struct daemon *d, struct daemon_view *ret)
     ret->filter = filter_status(d);
     ret->estimate_accuracy = *jobs_start_estimates(d);
     config_warnings_done(&d->handlers->config_warnings);
-    status_warnings_collect(d, &d->handlers->config_warnings);
+    status_warnings_collect(d, who, &d->handlers->config_warnings);
     ret->warnings = &d->handlers->config_warnings;
     node_view(d, ret);
     ret->default_time_us = d->config.default_time_us;
@@ -158,7 +158,8 @@ void handlers_view_status(struct daemon *d, struct daemon_view *ret)
     }
 }
 
-int handlers_view_why(struct daemon *d, uint64_t id, struct why_view *ret, struct err *e)
+int handlers_view_why(struct daemon *d, uint64_t id, bool is_for_owner, struct why_view *ret,
+                      struct err *e)
 {
     struct job_view view;
     struct job *j = jobs_find(d, id);
@@ -171,6 +172,8 @@ int handlers_view_why(struct daemon *d, uint64_t id, struct why_view *ret, struc
     int r = handlers_view_job(d, id, &view, e);
     if (r < 0)
         return r;
+    if (!is_for_owner)
+        view.reason = failed_start_public_reason(&view);
     AUTO(text) struct text where = TEXT_INIT;
     placement_add_text(&where, &view.place);
     auto_free char *summary = text_fmt("#%" PRIu64 " is %s%s%s%s%s", id, job_state_name(view.state),
@@ -185,13 +188,11 @@ static int show_status(struct daemon *d, struct route_call *c, struct err *e)
     (void)e; /* It cannot fail. */
     struct daemon_view v;
     uint64_t next_job_id = 0;
-    handlers_view_status(d, &v);
+    handlers_view_status(d, c->who, &v);
     json_t *j = daemon_view_to_json(&v);
     json_put_u64(j, "first_job_id", d->config.first_job_id ? d->config.first_job_id : 1);
     if (submit_next_job_id(d, &next_job_id, NULL) == 0)
         json_put_u64(j, "next_job_id", next_job_id);
-    if (!c->who->is_operator)
-        private_paths_hide(json_object_get(j, "warnings"));
     return route_reply(c, j);
 }
 
@@ -216,12 +217,13 @@ static int show_job(struct daemon *d, struct route_call *c, struct err *e)
 static int explain_job(struct daemon *d, struct route_call *c, struct err *e)
 {
     AUTO(why_view) struct why_view v = { .id = 0 };
-    int r = handlers_view_why(d, c->id, &v, e);
+    bool is_for_owner = route_check_owner(c, c->id, NULL) >= 0;
+    int r = handlers_view_why(d, c->id, is_for_owner, &v, e);
     if (r < 0)
         return r;
     json_t *j = why_view_to_json(&v);
-    if (route_check_owner(c, c->id, NULL) < 0)
-        private_paths_hide(j);
+    if (!is_for_owner)
+        failed_start_hide_in_why(j);
     return route_reply(c, j);
 }
 

@@ -84,6 +84,7 @@ void job_view_add_params(struct store *s, const struct job_filter *f, struct par
     uint64_t id = v->array_id ? v->array_id : v->id;
     if (!f->sees_all && f->viewer != v->uid)
         return;
+    v->shows_params = true;
     /* Each line of a batch file has its own spec, which is too slow to read for a long list. */
     if (!v->has_params && (!v->batch_id || cache->batch_rows++ >= JOB_BATCH_MAX))
         return;
@@ -99,7 +100,6 @@ void job_view_add_params(struct store *s, const struct job_filter *f, struct par
     v->arguments =
         v->params ? NULL
                   : task_arguments(v->name, cache->spec, cache->arguments, sizeof cache->arguments);
-    v->shows_params = true;
 }
 
 static bool may_be_large(const struct reply *r, const json_t *job)

@@ -71,9 +71,10 @@ void handlers_explain(struct daemon *d, const struct job *j, struct now now,
 void handlers_show_preempted(struct daemon *d, uint64_t id, struct job_view *v);
 
 /* ---- handlers.c ---- */
-void handlers_view_status(struct daemon *d, struct daemon_view *ret);
+void handlers_view_status(struct daemon *d, const struct api_caller *who, struct daemon_view *ret);
 /* The caller releases it with why_view_done. -ENOENT: no such job. */
-int handlers_view_why(struct daemon *d, uint64_t id, struct why_view *ret, struct err *e);
+int handlers_view_why(struct daemon *d, uint64_t id, bool is_for_owner, struct why_view *ret,
+                      struct err *e);
 
 /* ---- job_list.c ---- */
 /* Lists the matching jobs that have not ended. */
@@ -106,7 +107,8 @@ void metrics_add_all(struct daemon *d, bool dcgm, struct text *page);
 
 /* ---- status_warnings.c ---- */
 /* Appends the current warnings for the administrator to `ret`. */
-void status_warnings_collect(const struct daemon *d, struct config_warnings *ret);
+void status_warnings_collect(const struct daemon *d, const struct api_caller *who,
+                             struct config_warnings *ret);
 
 /* ---- why_pending.c ---- */
 /* Add a row labelled `what` to the explanation, from one reason clause or several. */

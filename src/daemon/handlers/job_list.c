@@ -11,6 +11,7 @@
 #include "core/job/job_array.h"
 #include "daemon/api/route.h"
 #include "daemon/store/history/job_notes.h"
+#include "daemon/jobs/start_retries.h"
 
 /*
  * Pending reasons are computed for only this many eligible jobs, since each needs several placement
@@ -436,7 +437,9 @@ static int list_jobs(struct daemon *d, struct route_call *c, struct err *e)
     filter.has_uid = filter.uid != (uid_t)-1;
     filter.uid = filter.has_uid ? filter.uid : 0;
     /* The viewer is part of the cache key, so private fields are never shared. */
-    if (stored || sweeps_show_params(d, c->who->uid, c->who->is_operator)) {
+    bool has_private_text =
+        start_retries_exist(d) || sweeps_show_params(d, c->who->uid, c->who->is_operator);
+    if (stored || has_private_text) {
         filter.sees_all = c->who->is_operator;
         filter.viewer = c->who->uid;
     }

@@ -48,7 +48,8 @@ static void add_compute_mode_warnings(const struct inventory *inv, struct config
     }
 }
 
-void status_warnings_collect(const struct daemon *d, struct config_warnings *ret)
+void status_warnings_collect(const struct daemon *d, const struct api_caller *who,
+                             struct config_warnings *ret)
 {
     uint64_t gpus = 0, cluster_gpus = 0;
     for (size_t i = 0; i < gpus_count(d); i++) {
@@ -86,7 +87,7 @@ void status_warnings_collect(const struct daemon *d, struct config_warnings *ret
     health_add_warnings(d, ret);
     services_add_warnings(d, ret);
     bookings_add_warnings(d, ret);
-    start_retries_add_warnings(d, ret);
+    start_retries_add_warnings(d, who, ret);
     readmission_add_warning(d, ret);
 }
 

@@ -197,6 +197,11 @@ void start_retries_on_state_change(struct job *j)
 
 /* ---- reporting ---- */
 
+bool start_retries_exist(const struct daemon *d)
+{
+    return d->jobs->retries.count > 0;
+}
+
 struct reason_clause start_retries_clause(const struct job *j)
 {
     struct reason why;
@@ -222,7 +227,8 @@ static bool is_affected(const struct start_retry *r)
     return j->why && r->at_wall_us;
 }
 
-static void add_warning(const struct affected *a, struct config_warnings *ret)
+static void add_warning(const struct affected *a, const struct api_caller *who,
+                        struct config_warnings *ret)
 {
     AUTO(text) struct text t = TEXT_INIT;
     const struct job *j = a->first;
@@ -231,12 +237,14 @@ static void add_warning(const struct affected *a, struct config_warnings *ret)
     else
         text_addf(&t, "%zu jobs of %s could not start, such as job %s", a->count, j->user,
                   job_label(&j->facts).text);
-    text_addf(&t, ": %s", j->reason);
+    if (who->is_operator || who->uid == j->uid)
+        text_addf(&t, ": %s", j->reason);
     text_make_printable(t.buf);
     config_warnings_add(ret, reason_code_name(REASON_START_FAILED), "%s", t.buf);
 }
 
-void start_retries_add_warnings(const struct daemon *d, struct config_warnings *ret)
+void start_retries_add_warnings(const struct daemon *d, const struct api_caller *who,
+                                struct config_warnings *ret)
 {
     struct map users = MAP_INIT;
     const struct start_retry *r;
@@ -252,6 +260,6 @@ void start_retries_add_warnings(const struct daemon *d, struct config_warnings *
             a->first = j;
     }
     for (size_t i = 0; (a = map_next(&users, &i)); free(a))
-        add_warning(a, ret);
+        add_warning(a, who, ret);
     map_done(&users);
 }

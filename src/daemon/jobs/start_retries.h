@@ -19,6 +19,7 @@
 
 #include "core/job/reason.h"
 
+struct api_caller;
 struct config_warnings;
 struct daemon;
 struct job;
@@ -38,9 +39,12 @@ void start_retries_release(struct job *j);
 /* Makes the jobs whose delay is over eligible. */
 void start_retries_tick(struct daemon *d);
 
+/* True if any job has failed to start, and has neither started nor ended since. */
+bool start_retries_exist(const struct daemon *d);
 /* The reason of a job with `retry_delayed`. */
 struct reason_clause start_retries_clause(const struct job *j);
-/* Adds a warning for each user who has such jobs, with one job's cause. */
-void start_retries_add_warnings(const struct daemon *d, struct config_warnings *ret);
+/* Adds a warning for each user who has such jobs, with one job's cause if `who` may see it. */
+void start_retries_add_warnings(const struct daemon *d, const struct api_caller *who,
+                                struct config_warnings *ret);
 
 #endif

@@ -1,10 +1,12 @@
 """What is recorded when a task ends, how long it lasts, and who sees it."""
 
 import os
+import pathlib
 import time
 
 import pytest
 
+from frozen_projects import Project
 from harness import on_terminal, until
 
 OPERATOR, OWNER, OTHER = 1, 2, 3  # daemon, bin and sys
@@ -117,8 +119,22 @@ def test_a_failed_start_shows_no_path_to_other_users(divvy, box, home):
     home.rename(box.folder / "away")
     divvy.run("release", 2)
     until(lambda: "unannounced" in divvy.run("why", 2, user=OWNER, cwd="/").stdout, "the owner sees the directory")
-    until(
-        lambda: "working directory: No such" in divvy.run("why", 2, user=OTHER, cwd="/").stdout, "others see the cause"
-    )
+    for job in 1, 2:
+        until(lambda: "could not be started" in divvy.run("why", job, user=OTHER, cwd="/").stdout, "others see that")
     for command in "queue", "queue --ended", "history", "status", "show 1 2", "why 1 2":
+        shown = divvy.run(*command.split(), "--json", user=OTHER, cwd="/").stdout
+        assert "unannounced" not in shown and "No such file" not in shown, command
+    for command in "queue", "queue --ended", "status":
+        until(lambda: "unannounced" in divvy.run(*command.split(), "--json", user=OWNER, cwd="/").stdout, command)
+
+
+@pytest.mark.root
+def test_a_damaged_snapshot_shows_no_file_name_to_other_users(divvy, box):
+    project = Project(divvy, box.folder / "project")
+    project.commit({"unannounced.sh": "true"})
+    job = divvy.submit("--snapshot", "--hold", "--name", "train", "--", "sh", "unannounced.sh", cwd=project.path)
+    pathlib.Path(divvy.show(job)["cwd"], "unannounced.sh").unlink()
+    divvy.run("release", job)
+    assert "unannounced.sh" in divvy.wait(job)["exit"]["text"]
+    for command in "queue --ended", "history", f"show {job}", f"why {job}":
         assert "unannounced" not in divvy.run(*command.split(), "--json", user=OTHER, cwd="/").stdout, command

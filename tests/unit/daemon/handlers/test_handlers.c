@@ -343,12 +343,12 @@ static void an_ineligible_job_is_shown_as_such(void **state)
     begin();
     assert_string_equal(view_of(waits).reason, "waits for #1 to complete");
     struct why_view why;
-    ok(handlers_view_why(&d, waits, &why, &err));
+    ok(handlers_view_why(&d, waits, true, &why, &err));
     assert_string_equal(why.summary, "#2 waits for #1 to complete");
     assert_string_equal(term(&why, "order"), "not in line as long as that is so");
     assert_null(why.ahead);
     why_view_done(&why);
-    assert_int_equal(handlers_view_why(&d, 7, &why, &err), -ENOENT);
+    assert_int_equal(handlers_view_why(&d, 7, true, &why, &err), -ENOENT);
 }
 
 static void similar_pending_tasks_are_folded_into_one_row(void **state)
@@ -401,7 +401,7 @@ static void an_ended_job_is_read_from_the_database(void **state)
     assert_string_equal(v.command.argv[1], "train.py");
     assert_null(v.why); /* an older release saved only the text */
     struct why_view why;
-    ok(handlers_view_why(&d, id, &why, &err));
+    ok(handlers_view_why(&d, id, true, &why, &err));
     assert_string_equal(why.summary, "#1 is failed on gpu0: exit code 7");
     why_view_done(&why);
 }
@@ -455,7 +455,7 @@ static void metrics_do_not_scan_all_jobs(void **state)
     assert_non_null(strstr(page.buf, "state=\"pending\"} 300\n"));
     assert_non_null(strstr(page.buf, "holder=\"job\",user=\"alice\""));
     struct daemon_view v;
-    handlers_view_status(&d, &v);
+    handlers_view_status(&d, &(struct api_caller){ .is_operator = true }, &v);
     assert_int_equal(walked, 0);
     assert_int_equal(v.jobs[JOB_PENDING], 300);
     assert_int_equal(v.jobs[JOB_RUNNING], 1);
