@@ -492,6 +492,20 @@ static int read_fields(const struct job_options *o, struct job_spec *s, struct e
     return r;
 }
 
+/* A list from a file that Excel or Notepad has saved begins with a mark that nobody can see. */
+static char *without_byte_order_marks(const char *params)
+{
+    static const char mark[] = "\xef\xbb\xbf";
+    struct text t = TEXT_INIT;
+    while (*params) {
+        bool begins_value = *params == '=' || *params == ',';
+        text_addn(&t, params++, 1);
+        if (begins_value && text_starts(params, mark))
+            params += strlen(mark);
+    }
+    return text_take(&t);
+}
+
 /* Sets the parameters, and the array of their combinations unless --array selects some. */
 static int read_params(const struct job_options *o, struct job_spec *s, struct err *e)
 {
@@ -504,7 +518,8 @@ static int read_params(const struct job_options *o, struct job_spec *s, struct e
         if (!strstr(own, name))
             text_addf(&inherited, "%s\n", line);
     }
-    s->params = text_fmt("%s%s", inherited.buf, v->value);
+    text_add(&inherited, v->value);
+    s->params = without_byte_order_marks(inherited.buf);
     int count = with_location(v, job_params_count(s->params, e), e);
     if (count > 0 && (!s->array || s->array[0] == '%')) {
         auto_free char *throttle = (char *)s->array;

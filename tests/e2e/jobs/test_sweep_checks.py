@@ -88,3 +88,8 @@ def test_an_inherited_choice_of_gpu_is_answered_with_the_option_that_works(divvy
     assert "CUDA" not in divvy.run("submit", "--hold", "--", "true", env=chosen).stderr
     assert "CUDA" not in said(divvy, "--gpus", "1", "--", "true", env={**chosen, "DIVVY_ATTEMPT": "1.1"})
     assert "CUDA" not in said(divvy, "--gpus", "1", "--gpu-type", "gpu1", "--", "true", env=chosen)
+
+
+def test_a_byte_order_mark_is_no_part_of_a_value(divvy):
+    sweep = divvy.submit("--hold", "--param", "n=\ufeff1..2,\ufeffx", "--", "echo", "{n}")
+    assert [divvy.show(sweep + task)["params"]["n"] for task in range(3)] == ["1", "2", "x"]
