@@ -8,17 +8,17 @@
 #include "core/messages/reason.h"
 #include "daemon/attempts/gpu_env.h"
 #include "daemon/attempts/gpu_faults.h"
+#include "daemon/commit/commit.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
+#include "daemon/store/history/mps_failures.h"
 #include "host/mps/monitor_protocol.h"
 
 #define CHECK_WAIT_US (20 * CLOCK_SECOND)
 #define XID_WINDOW_US (30 * CLOCK_SECOND)     /* between an XID and the server's report of it */
 #define REFUSAL_WINDOW_US (30 * CLOCK_SECOND) /* between a refused client and its job's exit */
-/* In the text of both causes, which is the only record of them in an earlier attempt. */
-#define CAUSE_TOPIC "MPS server"
 
 /* ---- environment ---- */
 
@@ -96,19 +96,14 @@ bool mps_client_caused_fault(const struct job *j)
     return has_own_xid(a) || (a->mps.client_fault && a->mps.only_client);
 }
 
-static int find_mps_retry(const struct attempt_row *row, void *arg)
-{
-    bool *found = arg;
-    *found = *found || (row->ended_wall_us && strstr(row->exit.text, CAUSE_TOPIC));
-    return 0;
-}
-
 struct stop mps_client_stop(const struct job *j)
 {
+    struct daemon *d = j->daemon;
     struct stop s = stop_by_rule(STOP_MPS_FAULT);
-    bool retried = false;
-    if (store_each_attempt(j->daemon->store, j->id, find_mps_retry, &retried, NULL) < 0)
-        retried = true;
+    uint32_t attempt = j->attempt->number;
+    if (commit_begin_write(d))
+        (void)store_add_mps_failure(d->store, j->id, attempt, NULL); /* the commit reports it */
+    bool retried = store_had_mps_failure(d->store, j->id, attempt, NULL) != 0;
     s.final = retried || mps_client_caused_fault(j);
     return s;
 }

@@ -32,7 +32,7 @@ bool mps_client_was_refused(const struct job *j);
 /* For an attempt whose server has failed: */
 /* Is it known to have caused the fault? MPS itself does not say which client did. */
 bool mps_client_caused_fault(const struct job *j);
-/* Its stop. That is final if it caused the fault, or an MPS failure has requeued it before. */
+/* Records the failure. The stop is final if it caused the fault, or an earlier attempt had one. */
 struct stop mps_client_stop(const struct job *j);
 void mps_client_add_cause(const struct job *j, struct reason *why);
 

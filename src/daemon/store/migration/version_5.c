@@ -55,6 +55,13 @@ const char migration_5[] =
     " WHERE job_id BETWEEN ?1 AND ?2 AND instr(exit, '\"result\":')"
     " AND " TYPE_AT("exit", "$.result") " = 'object';"
 
+    "CREATE TABLE mps_failures (" /* the sentence of an exit was the only record */
+    " job_id INTEGER PRIMARY KEY REFERENCES jobs (id) ON DELETE CASCADE,"
+    INTEGER("attempt") ");"
+    "INSERT INTO mps_failures SELECT job_id, min(attempt) FROM attempts"
+    " WHERE job_id IN (SELECT id FROM jobs WHERE ended_wall_us IS NULL)"
+    " AND instr(exit, 'MPS server') GROUP BY job_id;"
+
     "CREATE TABLE job_notes (" /* of the latest attempt; they were in `meta` */
     " job_id INTEGER PRIMARY KEY REFERENCES jobs (id) ON DELETE CASCADE,"
     INTEGER("attempt") ","
