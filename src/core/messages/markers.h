@@ -9,8 +9,6 @@
 
 /* Separates the problem from its command in a warning of divvyd. */
 #define MARKER_COMMAND "; run: "
-/* Ends the error for a driver that is installed outside the library path. */
-#define MARKER_LIBRARY_PATH "add that directory to LD_LIBRARY_PATH"
 /* Begins the note of a replica that replaces a moved one. Stored notes have it too. */
 #define MARKER_MOVED "moved: "
 /* Begins each notice in a job's output, after "divvy: ". */

@@ -11,7 +11,6 @@
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/text.h"
-#include "core/messages/markers.h"
 #include "host/driver/driver.h"
 #include "host/driver/recording/record.h"
 #include "core/messages/phrase.h"
@@ -190,7 +189,8 @@ static int load(struct library *lib, const char *path, const char *driver_root, 
     auto_free char *directory = missing ? driver_library_directory(driver_root) : NULL;
     if (directory)
         return err_set(e, -ENOENT,
-                       "%s was not found, but the NVIDIA driver is in %s; " MARKER_LIBRARY_PATH,
+                       "%s was not found, but the NVIDIA driver is in %s; add that directory to "
+                       "LD_LIBRARY_PATH",
                        name, directory);
     if (missing && !path)
         return err_set(e, -ENOENT, "%s", phrase_text(PHRASE_NO_DRIVER, WORDING_STANDARD));

@@ -12,8 +12,8 @@
 #include "client/command/option_rows.h"
 #include "client/rpc/personal_queue.h"
 #include "cmd/divvy/gpus/gpu_inventory.h"
-#include "core/messages/markers.h"
 #include "core/messages/phrase.h"
+#include "host/driver/driver.h"
 
 #define ENDING_WAIT_US (5 * CLOCK_SECOND)
 #define LAST_BRANCH_IN_PCI_ORDER 535 /* beside MIG; libcuda 550 ignores CUDA_DEVICE_ORDER there */
@@ -33,12 +33,19 @@ static const char initial_config[] =
     "confine_containers: on\n"
     "between_owners: {settings: keep, shared_memory: keep}\n";
 
+static const char *driver_root(void)
+{
+    const char *given = getenv("DIVVY_DRIVER_ROOT");
+    return given && given[0] ? given : "/";
+}
+
 static int read_gpus(const struct session *s, struct inventory *ret, struct err *e)
 {
     int r = gpu_inventory_from_driver(s, ret, e);
     if (r == 0 && ret->gpu_count)
         return 0;
-    if (r == -ENOENT && strstr(e->text, MARKER_LIBRARY_PATH)) /* the host has a driver */
+    auto_free char *off_path = r == -ENOENT ? driver_library_directory(driver_root()) : NULL;
+    if (off_path) /* the host has a driver, and the error says how to use it */
         return r;
     const char *suggests_simulator = phrase_text(PHRASE_NO_DRIVER, WORDING_STANDARD);
     if (r < 0 && !strstr(e->text, suggests_simulator)) /* one suggestion is enough */
@@ -149,7 +156,7 @@ static bool system_manages(const char *selection)
 {
     AUTO_PTR(client_close) struct client *c = NULL;
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
-    const char *given = getenv("DIVVY_DRIVER_ROOT"), *root = given && given[0] ? given : "/";
+    const char *root = driver_root();
     if (!system_is_configured(root))
         return false;
     if (client_open(root, &c, NULL) < 0 || client_inventory(c, &inv, NULL) < 0)
