@@ -3259,6 +3259,7 @@ components:
         pid: {type: integer, nullable: true, description: "For a job, the task's first process, or null before it has started. Otherwise, one of the unmanaged processes"}
         since_wall_us: {type: integer, nullable: true, description: Overview}
         until_wall_us: {type: integer, nullable: true, description: Overview}
+        limit_end_wall_us: {type: integer, description: "Overview, for a job on a shared GPU whose time limit can still grow. The end of its current limit; `until_wall_us` is the latest possible end"}
         lease_kind: {type: string, description: "Overview, for a lease. As `kind` in Lease"}
         account: {type: string, description: "Overview, for a job, like the fields below"}
         service: {type: string, nullable: true, description: The service of which the job is a replica}

@@ -16,7 +16,7 @@ struct shape {
 };
 
 /* clang-format off */
-#define HOLD { "hold", "kind user lease_kind service= until_wall_us idle_since_wall_us load_percent" }
+#define HOLD { "hold", "kind user lease_kind service= until_wall_us limit_end_wall_us idle_since_wall_us load_percent" }
 
 static const struct shape holder_only[] = { HOLD, { NULL } };
 static const struct shape shared_objects[] = { { "shares", "mem_bytes", holder_only }, { NULL } };

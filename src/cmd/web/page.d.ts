@@ -47,6 +47,7 @@ interface Hold {
   service?: Maybe<string>;
   pid?: Maybe<number>;
   until_wall_us?: Maybe<number>;
+  limit_end_wall_us?: number;
   idle_since_wall_us?: Maybe<number>;
   idle_end_wall_us?: Maybe<number>;
   load_percent?: Maybe<number>;

@@ -23,7 +23,7 @@ static const char *const ignored_keys[] = {
 };
 /* Converted from boot time, so their last digits vary. Only their presence counts. */
 static const char *const converted_keys[] = {
-    "since_wall_us", "until_wall_us", "next_wall_us", "idle_since_wall_us", "idle_end_wall_us",
+    "since_wall_us", "until_wall_us", "limit_end_wall_us", "next_wall_us", "idle_since_wall_us", "idle_end_wall_us",
 };
 /* clang-format on */
 

@@ -83,6 +83,8 @@ static void extend_holder(json_t *part, struct daemon *d, const struct holder *h
     const struct job *j = h->kind == HOLDER_JOB ? jobs_find(d, h->job_id) : NULL;
     if (j && j->attempt)
         put_job_activity(hold, j, gpu, s, now);
+    if (j && j->bound_us && h->since_boot_us + j->limit_us < h->until_boot_us)
+        put_time(hold, "limit_end_wall_us", h->since_boot_us + j->limit_us, now);
     if (h->kind == HOLDER_LEASE)
         put_lease(hold, d, h->lease_id);
     if (h->kind == HOLDER_UNMANAGED)

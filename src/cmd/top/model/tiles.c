@@ -123,7 +123,8 @@ static struct tile *add_held(const struct division *d, const struct holder *h, j
     struct tile *tile = add_tile(d, TILE_HELD, h->user);
     text_fit(tile->what, sizeof tile->what, h->name);
     tile->load_percent = member_number(hold, "load_percent", -1);
-    tile->until_wall_us = member_number(hold, "until_wall_us", 0);
+    int64_t latest_end_us = member_number(hold, "until_wall_us", 0);
+    tile->until_wall_us = member_number(hold, "limit_end_wall_us", latest_end_us);
     tile->idle_since_wall_us = member_number(hold, "idle_since_wall_us", 0);
     if (d->state->now.wall_us - tile->idle_since_wall_us < IDLE_AFTER_US)
         tile->idle_since_wall_us = 0;
