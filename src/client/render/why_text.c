@@ -103,12 +103,17 @@ void why_draw(const struct why_view *v, const struct job_view *job, const struct
     for (size_t i = 0; i < v->term_count; i++) {
         const struct why_term *term = &v->terms[i];
         bool standard = screen_wording(s) == WORDING_STANDARD;
-        if (standard && term->redundant)
+        if (standard && (term->redundant || text_same(term->what, "asks")))
             continue;
         const char *text = standard && term->brief[0] ? term->brief : term->text;
         table_cell(&t, "");
         table_cell(&t, term_label(term->what, s));
         table_cell(&t, job && text_same(term->what, "asks") ? request.buf : text);
+    }
+    if (screen_wording(s) == WORDING_STANDARD && job && !strstr(v->summary, request.buf)) {
+        table_cell(&t, ""); /* last, so that the start and the order follow the summary */
+        table_cell(&t, term_label("asks", s));
+        table_cell(&t, request.buf);
     }
     table_draw(&t, s, ret);
     for (size_t i = 0; v->sooner && v->sooner[i]; i++)

@@ -31,6 +31,18 @@ static void name_server_of_held_sweep(struct reason *r)
     text_fit(cause->text, sizeof cause->text, named);
 }
 
+/* A job's ID identifies it without its PID, and most accounts are named after their user. */
+static void omit_repetitions(struct reason *r)
+{
+    for (struct reason_clause *c = r->clauses; c < r->clauses + r->count; c++) {
+        bool names_queued_job = c->code == REASON_AHEAD || c->code == REASON_RESERVED_FOR;
+        if (names_queued_job && text_same(c->name, c->user))
+            c->name[0] = '\0';
+        if (c->code == REASON_USES && c->holder.kind == HOLDER_JOB)
+            c->holder.pid = 0;
+    }
+}
+
 /* Returns false if there are no facts, or if this version does not know one of their codes. */
 static bool read_facts(json_t *facts, struct reason *ret)
 {
@@ -38,6 +50,8 @@ static bool read_facts(json_t *facts, struct reason *ret)
     if (!count || reason_from_json(facts, ret, NULL) != 0)
         return false;
     name_server_of_held_sweep(ret);
+    if (wording == WORDING_STANDARD)
+        omit_repetitions(ret);
     return ret->count == count;
 }
 

@@ -181,12 +181,8 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_NO_LIMIT] = ", and this job has no time limit",
 
     /* The details of `divvy why`. */
-    [REASON_STARTS] =
-        "by {from:date}, in {from:left} at the latest, if running jobs end within their time "
-        "limits and no job ahead of it needs the same resources, on {text}",
-    [REASON_EXPECTED] =
-        "by {from:date}, in {from:left}, if running jobs end within their time limits "
-        "and no other job goes first, on {text}",
+    [REASON_STARTS] = "by {from:date} on {text}, if no job ahead of it goes first",
+    [REASON_EXPECTED] = "by {from:date} on {text}, if no other job goes first",
     [REASON_AHEAD] = QUEUED_JOB AND_MORE,
     [REASON_RESERVED_FOR] = QUEUED_JOB ", whose reservation there must not be delayed",
     [REASON_USES] =

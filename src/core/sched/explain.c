@@ -34,6 +34,20 @@ static const struct holder *last_holder(const struct inventory_gpu *c, uint32_t 
     return last;
 }
 
+/* Returns the last holder to leave the GPU by that time, or NULL. */
+static const struct holder *last_holder_by(const struct inventory_gpu *c, int64_t by_us)
+{
+    const struct holder *last = NULL;
+    const struct inventory_allocation *p;
+    for (size_t k = 0; (p = inventory_allocation(c, k)); k++) {
+        const struct holder *h = &p->holder;
+        bool leaves = h->kind != HOLDER_NOBODY && h->until_boot_us && h->until_boot_us <= by_us;
+        if (leaves && (!last || h->until_boot_us > last->until_boot_us))
+            last = h;
+    }
+    return last;
+}
+
 /* True if programs outside Divvy leave too little memory for the request, even without any job. */
 static bool outside_leaves_too_little(const struct inventory_gpu *c, const struct request *asks)
 {
@@ -43,13 +57,17 @@ static bool outside_leaves_too_little(const struct inventory_gpu *c, const struc
            asks->mem_bytes + c->outside_bytes > sharing_capacity_bytes(&c->gpu);
 }
 
+/* Names the holder whose end allows a start at `start_us`; with 0, the one that stays longest. */
 static void add_gpu(struct reason *r, const struct inventory_gpu *c, const struct request *asks,
-                    bool kept, struct now now)
+                    bool kept, int64_t start_us, struct now now)
 {
     uint32_t count;
-    if (c->share_count && inventory_gpu_closed(c) == GPU_OPEN && sharing_can_serve(c, asks))
+    if (c->share_count && inventory_gpu_closed(c) == GPU_OPEN && sharing_can_serve(c, asks)) {
         share_rejection_add_totals(r, c, asks);
-    const struct holder *h = last_holder(c, &count);
+        start_us = 0; /* after these totals, the sentence is about the last share to end */
+    }
+    const struct holder *last = last_holder(c, &count), *awaited = last_holder_by(c, start_us);
+    const struct holder *h = awaited ? awaited : last;
     struct reason_clause clause = { .code = kept ? REASON_GPU_RESERVED_FOR_IT : REASON_GPU_FREE,
                                     .gpu = c->gpu.ordinal };
     if (h) {
@@ -69,10 +87,10 @@ static void add_gpu(struct reason *r, const struct inventory_gpu *c, const struc
 }
 
 static void add_gpus(struct reason *r, const struct inventory *inv, const struct request *asks,
-                     const size_t *gpus, size_t n, bool kept, struct now now)
+                     const size_t *gpus, size_t n, bool kept, int64_t start_us, struct now now)
 {
     for (size_t i = 0; i < n && i < LISTED_MAX; i++)
-        add_gpu(r, &inv->gpus[gpus[i]], asks, kept, now);
+        add_gpu(r, &inv->gpus[gpus[i]], asks, kept, start_us, now);
     if (n > LISTED_MAX)
         reason_add(r, &(struct reason_clause){ .code = REASON_MORE_GPUS, .count = n - LISTED_MAX });
 }
@@ -110,7 +128,7 @@ static size_t add_unlimited_holders(struct reason *r, const struct inventory *in
         const struct inventory_gpu *c = &inv->gpus[i];
         if (!is_taken_indefinitely(c, asks) || !is_suitable(c, asks))
             continue;
-        add_gpu(r, c, asks, false, now);
+        add_gpu(r, c, asks, false, 0, now);
         told++;
     }
     return told;
@@ -241,7 +259,7 @@ static void explain_wait(struct sched *s, const struct inventory *inv, const str
     reason_add(r, &(struct reason_clause){ .code = reserved ? REASON_RESERVED : REASON_NO_ROOM,
                                            .request = *asks });
     list_gpus(inv, gpus, n, x);
-    add_gpus(r, inv, asks, gpus, n, reserved, now);
+    add_gpus(r, inv, asks, gpus, n, reserved, b ? b->from_us : x->earliest_boot_us, now);
     if (n)
         add_refusals(r, inv, asks);
     if (b || !reserved)

@@ -75,6 +75,7 @@ static void why_points(const struct sched_explanation *x, struct why_view *v)
 static void why_terms(const struct sched_explanation *x, struct now now, struct why_view *v)
 {
     why_view_add(v, "class", "%s, tier %u", x->qos, x->tier);
+    v->terms[v->term_count - 1].redundant = text_same(x->qos, QOS_DEFAULT);
     why_share(x, v);
     why_points(x, v);
     if (x->inside != ACCOUNT_POLICY_LAS)
@@ -302,6 +303,23 @@ static void add_array_facts(const struct daemon *d, json_t **facts)
     *facts = reason_to_json(&r);
 }
 
+static bool is_of_use(const struct inventory_gpu *gpu, const struct request *r)
+{
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    return request_fits_gpu(r, &gpu->gpu, fits) || sharing_can_serve(gpu, r);
+}
+
+/* A terminal omits the GPUs that could never serve the request. */
+static void why_useful_gpus(struct daemon *d, const struct request *r, struct now now,
+                            struct why_view *v)
+{
+    const struct inventory *inv = gpus_cached_inventory(d);
+    size_t first_row = v->term_count;
+    why_gpus(d, now, v);
+    for (size_t i = 0; i < inv->gpu_count && first_row + i < v->term_count; i++)
+        v->terms[first_row + i].redundant = !is_of_use(&inv->gpus[i], r);
+}
+
 void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
 {
     struct sched_explanation x;
@@ -321,7 +339,7 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
         why_start(&x, now, v);
     why_place(d, j, &x, blocked, now, v);
     why_before(d, j, now, v);
-    why_gpus(d, now, v);
+    why_useful_gpus(d, &wanted, now, v);
     why_spare(d, j, &x, now, v);
     if (!blocked)
         why_not_whole(&x, v);
