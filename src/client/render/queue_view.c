@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/location/id_prefix.h"
+#include "base/macros.h"
 #include "base/parse/shell_quote.h"
 #include "client/render/job_name.h"
 #include "client/render/job_status_message.h"
@@ -17,6 +18,8 @@
 #include "core/messages/reason.h"
 #include "core/messages/share_usage.h"
 #include "core/job/output/job_notes.h"
+
+#define REASON_COLUMNS_MIN ((size_t)20) /* as table_draw clips the last column */
 
 /* The state "pending" is displayed as "waiting". */
 static const char *state_word(const struct job_view *v)
@@ -158,6 +161,25 @@ static enum section section_of(enum job_state s)
     return s == JOB_PENDING ? SECTION_WAITS : SECTION_HOLDS;
 }
 
+/* Only the amount: "2 GPUs", "3x1g.10gb" or "18G". */
+static void add_brief_request(struct text *t, const struct request *r)
+{
+    const double gib = 1 << 30;
+    bool is_per_task = r->kind == REQUEST_SLICES || r->kind == REQUEST_BY_SIZE;
+    if (is_per_task && r->count > 1)
+        text_addf(t, "%ux", r->count);
+    if (r->kind == REQUEST_NOTHING)
+        text_add(t, "no GPU");
+    else if (r->kind == REQUEST_GPUS)
+        text_addf(t, "%u GPU%s", r->count, r->count == 1 ? "" : "s");
+    else if (r->kind == REQUEST_SLICES)
+        text_add(t, r->profile);
+    else if (r->mem_bytes)
+        text_addf(t, "%.3gG", (double)r->mem_bytes / gib);
+    else
+        text_addf(t, "%.0f%%", r->compute_ppm * 100.0 / PPM);
+}
+
 void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t now_wall_us)
 {
     struct table *t = &q->parts[section_of(v->state)];
@@ -179,13 +201,17 @@ void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t no
     q->has_others |= v->uid != getuid();
     table_cell(t, name);
     table_cell(t, asks.buf);
+    text_clear(&asks);
+    add_brief_request(&asks, &v->request);
+    job_view_add_node_count(&asks, v);
+    table_cell(t, asks.buf);
     table_cell(t, state_word(v));
     table_set_colour(t, state_colour(v->state));
     table_cell(t, since.buf);
     table_cell(t, where.buf);
 }
 
-enum { USER_COLUMN = 1, ACCOUNT_COLUMN, NAME_COLUMN, REQUEST_COLUMN };
+enum { USER_COLUMN = 1, ACCOUNT_COLUMN, NAME_COLUMN, REQUEST_COLUMN, BRIEF_REQUEST_COLUMN };
 
 static void add_columns(struct table *t, const struct screen *s)
 {
@@ -194,6 +220,7 @@ static void add_columns(struct table *t, const struct screen *s)
     table_column(t, "ACCOUNT", TABLE_TRUNCATE);
     table_column(t, "NAME", TABLE_TRUNCATE | TABLE_ELIDE_COMMON);
     table_column(t, screen_phrase(s, PHRASE_REQUEST_COLUMN), TABLE_TRUNCATE_LAST);
+    table_column(t, screen_phrase(s, PHRASE_REQUEST_COLUMN), TABLE_HIDDEN);
     table_column(t, "STATE", 0);
     table_column(t, "SINCE", 0);
     table_column(t, "WHERE / WHY", TABLE_CLIP);
@@ -215,6 +242,13 @@ void queue_table_done(struct queue_table *q)
         table_done(&q->parts[i]);
 }
 
+/* True if the table is too wide even with only the beginning of each reason. */
+static bool cuts_names(const struct table *t, size_t width)
+{
+    size_t reasons = table_column_width(t, t->column_count - 1);
+    return width && table_width(t) - reasons + MIN_OF(reasons, REASON_COLUMNS_MIN) > width;
+}
+
 /* The names tell the jobs apart and the reasons answer the question, so the rest goes first. */
 static void fit_terminal(const struct queue_table *q, struct table *t, size_t width)
 {
@@ -227,6 +261,12 @@ static void fit_terminal(const struct queue_table *q, struct table *t, size_t wi
         table_fit_hide(t, USER_COLUMN, width);
     table_fit_omit_common(t, NAME_COLUMN, width);
     table_fit_hide_constant(t, REQUEST_COLUMN, width);
+    if (t->flags[REQUEST_COLUMN] != TABLE_HIDDEN && cuts_names(t, width)) {
+        t->flags[BRIEF_REQUEST_COLUMN] = t->flags[REQUEST_COLUMN];
+        t->flags[REQUEST_COLUMN] = TABLE_HIDDEN;
+    }
+    if (cuts_names(t, width))
+        t->flags[ACCOUNT_COLUMN] = TABLE_HIDDEN;
 }
 
 void queue_table_draw(struct queue_table *q, const struct screen *s, struct text *ret)
