@@ -55,13 +55,19 @@ static void add_finding(const struct finding *x, const struct screen *s, size_t 
 void doctor_draw(const struct findings *f, char *const *unseen, const struct screen *s,
                  struct text *ret)
 {
+    doctor_draw_after(NULL, f, unseen, s, ret);
+}
+
+void doctor_draw_after(char *const *warnings, const struct findings *f, char *const *unseen,
+                       const struct screen *s, struct text *ret)
+{
     size_t width = !s->width ? WIDTH : s->width > WIDTH_MAX ? WIDTH_MAX : s->width;
     for (size_t i = 0; i < f->count; i++) {
         text_add(ret, i ? "\n" : "");
         add_finding(&f->list[i], s, width, ret);
     }
     if (!f->count)
-        text_add(ret, "nothing found\n");
+        text_add(ret, warnings && warnings[0] ? "nothing else found\n" : "nothing found\n");
     if (unseen && unseen[0])
         text_add(ret, "\nnot checked:\n");
     for (size_t i = 0; unseen && unseen[i]; i++) {

@@ -21,5 +21,8 @@
  */
 void doctor_draw(const struct findings *f, char *const *unseen, const struct screen *s,
                  struct text *ret);
+/* The same below `warnings` (may be NULL), which the caller has printed: "nothing else found". */
+void doctor_draw_after(char *const *warnings, const struct findings *f, char *const *unseen,
+                       const struct screen *s, struct text *ret);
 
 #endif

@@ -235,7 +235,7 @@ def test_a_bundle_has_what_helps_and_nobodys_name(box):
     me = pwd.getpwuid(os.getuid()).pw_name
     file = box.folder / "bundle.tar"
     done = box.divvy.run("doctor", "--bundle", file, env={"USER": quentin})
-    assert "nothing found" in done.stdout and str(file) in done.stderr
+    assert "nothing else found" in done.stdout and str(file) in done.stderr
     files = unpack(file)
     assert {"findings.json", "machine.txt", "driver.json", "divvyd.json", "divvy.yaml", "kernel.log"} <= set(files)
     assert "Xid (PCI:0000:07:00): 31" in files["kernel.log"] and "usb" not in files["kernel.log"]

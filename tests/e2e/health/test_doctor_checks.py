@@ -32,7 +32,8 @@ def test_a_warning_about_the_configuration_keeps_the_exit_status(box, machine):
     assert report["findings"] == []
     assert report["warnings"][0].startswith("prolog: /no/such/prolog cannot be run")
     assert not any("can be used" in warning for warning in report["warnings"])
-    assert "/no/such/prolog" in box.divvy.run("doctor").stderr
+    done = box.divvy.run("doctor")
+    assert "/no/such/prolog" in done.stderr and done.stdout == "nothing else found\n"
 
 
 @pytest.mark.root

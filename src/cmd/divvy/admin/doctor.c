@@ -304,7 +304,7 @@ static int print(const struct session *s, const struct doctor_call *c, const str
     }
     for (size_t i = 0; warnings && warnings[i]; i++)
         subcommand_note("warning: %s", warnings[i]);
-    doctor_draw(found, c->verbose ? f->unseen : NULL, &s->screen, &t);
+    doctor_draw_after(warnings, found, c->verbose ? f->unseen : NULL, &s->screen, &t);
     return subcommand_print(&t);
 }
 
