@@ -30,6 +30,7 @@
 #include "base/parse/shell_quote.h"
 #include "client/submit/command_check_policy.h"
 #include "client/submit/command_check.h"
+#include "client/submit/submit_notice.h"
 #include "slurm/client/submit_command.h"
 #include "slurm/options/sbatch_translate.h"
 #include "config/script_directives.h"
@@ -653,8 +654,7 @@ int submission_send(const struct session *session, struct client *c, const struc
     struct err e = ERR_INIT;
     if (client_submit(c, spec, ret, &e) < 0)
         return subcommand_fail(session, &e);
-    if (ret->note)
-        subcommand_note("%s", ret->note);
+    submit_notice_print(ret->note);
     return STATUS_OK;
 }
 

@@ -16,6 +16,7 @@
 #include "client/submit/freeze_job.h"
 #include "client/submit/gpu_fraction.h"
 #include "client/submit/submission.h"
+#include "client/submit/submit_notice.h"
 #include "cmd/divvy/sweep/resume.h"
 #include "cmd/divvy/sweep/sweep.h"
 #include "core/job/default_output.h"
@@ -315,8 +316,7 @@ static int submit_copy(const struct session *s, struct client *c, const struct s
                       v->batch_id);
     if (r < 0)
         return subcommand_fail(s, &e);
-    if (job.note)
-        subcommand_note("%s", job.note);
+    submit_notice_print(job.note);
     note_what_is_kept(c, call, v, change);
     int status = print_copy(s, call, "submitted", &job);
     bool waits = call->wait && !resumes_sweep(call);

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "client/command/subcommand.h"
+#include "client/submit/submit_notice.h"
 
 #define KINDS_MAX 16 /* distinct warnings printed for one file */
 
@@ -44,12 +45,12 @@ void batch_warnings_add(struct batch_warnings *n, uint64_t id, const char *text)
 
 void batch_warnings_print(const struct batch_warnings *n)
 {
-    for (size_t i = 0; i < n->count; i++)
-        if (n->list[i].more)
-            subcommand_note("%s (the same for %zu more job%s)", n->list[i].text, n->list[i].more,
-                            n->list[i].more == 1 ? "" : "s");
-        else
-            subcommand_note("%s", n->list[i].text);
+    for (size_t i = 0; i < n->count; i++) {
+        const struct batch_warning *w = &n->list[i];
+        auto_free char *repeated =
+            text_fmt("%s (the same for %zu more job%s)", w->text, w->more, w->more == 1 ? "" : "s");
+        submit_notice_print(w->more ? repeated : w->text);
+    }
     if (n->others)
         subcommand_note("%zu more jobs have other notes; --json shows them", n->others);
 }
