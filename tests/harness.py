@@ -95,6 +95,14 @@ def until(true, what, patience=PATIENCE, every=0.02):
         time.sleep(max(every, min(waited / 10, 5 * every, 0.1)))
 
 
+def write_program(path, text):
+    """Replaces a script in one step. Rewritten in place, it fails with "Text file busy" for a job that starts it then."""
+    new = path.with_name(f".{path.name}.new")
+    new.write_text(text)
+    new.chmod(0o755)
+    new.replace(path)
+
+
 def on_terminal(command, env, columns=80, lines=50, enough=None, patience=PATIENCE):
     """
     Runs a program on a terminal of its own until it ends, or until enough(what

@@ -178,13 +178,11 @@ def make_home(box: harness.Box) -> pathlib.Path:
     for name in ("prepare", "demo-build"):  # the build exists; tests/lint tests these two
         (home / "scripts" / name).write_text("#!/bin/sh\n")
     for name in ("train.py", "train.sh"):
-        (home / name).write_text(TRAIN)
-        (home / name).chmod(0o755)
+        harness.write_program(home / name, TRAIN)
     for name, does in (("sudo", 'exec "$@"'), ("nvidia-smi", 'echo "$CUDA_VISIBLE_DEVICES"')):
         (home / name).write_text(f"#!/bin/sh\n{does}\n")  # tests/peers has the real one
         (home / name).chmod(0o755)
-    (home / "vllm").write_text(f'#!/bin/sh\nexec {services.SERVER} --socket "$DIVVY_SOCKET"\n')
-    (home / "vllm").chmod(0o755)
+    harness.write_program(home / "vllm", f'#!/bin/sh\nexec {services.SERVER} --socket "$DIVVY_SOCKET"\n')
     return home
 
 

@@ -22,8 +22,7 @@ def follow(box: harness.Box, commands: list[str]) -> str:
     home.mkdir(exist_ok=True)
     (home / "train.py").touch()
     for name, script in STAND_INS.items():
-        (home / name).write_text(f"#!/bin/sh\n{script}\n")
-        (home / name).chmod(0o755)
+        harness.write_program(home / name, f"#!/bin/sh\n{script}\n")
     script = re.sub(r"^(divvy layout plan \S+)", r"\1 || test $? = 10", "".join(commands), flags=re.MULTILINE)
     return harness.run("bash", "-ec", script, cwd=home,
                        env={**box.divvy.env, "PATH": f"{home}:{box.divvy.env['PATH']}"}).stdout

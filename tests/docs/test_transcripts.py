@@ -124,8 +124,7 @@ class Reader:
         self.home.mkdir()
         for name, script in (("sudo", 'exec "$@"'), ("train.py", ""), ("python3", scene.train),
                              ("vllm", f'PATH=${{PATH#*:}} exec {services.SERVER} --socket "$DIVVY_SOCKET"')):
-            (self.home / name).write_text(f"#!/bin/sh\n{script}\n")
-            (self.home / name).chmod(0o755)
+            harness.write_program(self.home / name, f"#!/bin/sh\n{script}\n")
         box.machine.up(*scene.gpus.split())
         Directory(box).write("passwd", anna=os.getuid())
         initial = self.divvy.run("setup", "--print-config").stdout.replace("pool: off", "pool: queue")

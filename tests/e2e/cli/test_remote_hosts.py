@@ -22,8 +22,7 @@ def servers(box, divvy):
     """Two: gpu01 is this test's, gpu02 another with one card."""
     folder = box.folder / "ssh"
     folder.mkdir()
-    (folder / "ssh").write_text(SSH.format(folder=folder))
-    (folder / "ssh").chmod(0o755)
+    harness.write_program(folder / "ssh", SSH.format(folder=folder))
     with harness.Box() as other:
         other.machine.up("h100-80gb-sxm:1")
         other.divvy.start()
@@ -124,8 +123,7 @@ def new_cluster(box, models, settings):
     slurmd = """#!/bin/sh
     [ "$1" = -V ] && echo slurm 22.05.8 || echo NodeName=gpu01 CPUs=16 RealMemory=64000"""
     for name, script in (("ssh", SSH.format(folder=box.folder)), ("slurmd", slurmd)):
-        (box.folder / name).write_text(script)
-        (box.folder / name).chmod(0o755)
+        harness.write_program(box.folder / name, script)
     (box.folder / "gpu01").write_text(f"export PATH={harness.PROGRAMS}:$PATH\n")
     config = box.divvy.root / "etc/divvy/divvy.yaml"
     config.parent.mkdir(parents=True, exist_ok=True)

@@ -98,8 +98,7 @@ def test_only_a_successful_slurm_sync_advances_its_timestamp(box):
 
     def sync(slurm_status):
         for command in ("scontrol", "squeue", "sinfo"):
-            (site / command).write_text(f"#!/bin/sh\nexit {slurm_status}\n")
-            (site / command).chmod(0o755)
+            harness.write_program(site / command, f"#!/bin/sh\nexit {slurm_status}\n")
         divvy.run("slurm", "sync", "--once", "--node", "n1", "--dir", site, check=not slurm_status,
                   env={"PATH": f"{site}:{divvy.env['PATH']}"})
         return value(scrape(divvy), name)

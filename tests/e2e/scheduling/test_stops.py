@@ -32,8 +32,7 @@ def start(box, more=""):
 
 def hook(box, name, script):
     path = box.folder / name
-    path.write_text(f"#!/bin/sh\ncd '{box.folder}'\n{script}\n")
-    path.chmod(0o755)
+    harness.write_program(path, f"#!/bin/sh\ncd '{box.folder}'\n{script}\n")
     return f"{name}: {path}\n"
 
 

@@ -24,8 +24,7 @@ class Site:
 
     def mock(self, **scripts):
         for name, script in scripts.items():
-            (self.bin / name).write_text(f"#!/bin/sh\n{script}\n")
-            (self.bin / name).chmod(0o755)
+            harness.write_program(self.bin / name, f"#!/bin/sh\n{script}\n")
 
     def run(self, *words, **more):
         env = {"PATH": f"{self.bin}:{self.divvy.env['PATH']}", "SLURM_CONF": str(self.conf)}

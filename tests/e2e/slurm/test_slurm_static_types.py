@@ -29,8 +29,7 @@ class Site:
         (self.etc / name).write_text(text)
 
     def program(self, name, script):
-        (self.bin / name).write_text(f"#!/bin/sh\n{script}\n")
-        (self.bin / name).chmod(0o755)
+        harness.write_program(self.bin / name, f"#!/bin/sh\n{script}\n")
 
     def run(self, node, *words, check=True):
         return self.box.divvy.run("slurm", *words, "--dir", self.etc, "--node", node, check=check,
