@@ -10,3 +10,8 @@
   cause: The end command of a rerun counted only the rerun, so it could report no failure for a sweep that had some.
   replace:
     - [test_sweeps, '["1 4/7", f"{again[0]} 0/4"]', '["1 0/7", "1 4/7"]']
+
+- class: corrected
+  cause: divvy doctor said "nothing found" below a warning.
+  replace:
+    - [test_doctor, 'assert "nothing found" in done.stdout and str(file)', 'assert "nothing else found" in done.stdout and str(file)']
