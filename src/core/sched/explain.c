@@ -13,6 +13,8 @@
 #include "core/sched/sizing/larger_allocation.h"
 
 #define LISTED_MAX 3 /* the most GPUs or jobs listed in one reason */
+/* A job's limit runs from its start, which can follow the cycle that counted on its end. */
+#define START_DELAY_US (30 * CLOCK_SECOND)
 
 /* Returns the holder that keeps the GPU longest, or NULL. */
 static const struct holder *last_holder(const struct inventory_gpu *c, uint32_t *ret_count)
@@ -34,14 +36,15 @@ static const struct holder *last_holder(const struct inventory_gpu *c, uint32_t 
     return last;
 }
 
-/* Returns the last holder to leave the GPU by that time, or NULL. */
+/* Returns the last holder to leave the GPU by that time, or NULL; always NULL for 0. */
 static const struct holder *last_holder_by(const struct inventory_gpu *c, int64_t by_us)
 {
     const struct holder *last = NULL;
     const struct inventory_allocation *p;
-    for (size_t k = 0; (p = inventory_allocation(c, k)); k++) {
+    for (size_t k = 0; by_us && (p = inventory_allocation(c, k)); k++) {
         const struct holder *h = &p->holder;
-        bool leaves = h->kind != HOLDER_NOBODY && h->until_boot_us && h->until_boot_us <= by_us;
+        bool leaves = h->kind != HOLDER_NOBODY && h->until_boot_us &&
+                      h->until_boot_us - START_DELAY_US <= by_us;
         if (leaves && (!last || h->until_boot_us > last->until_boot_us))
             last = h;
     }
