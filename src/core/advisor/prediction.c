@@ -120,21 +120,13 @@ static struct request request_by_profile(const struct size_class *c, const struc
     return r;
 }
 
-static bool has_whole_gpu(const struct inventory *layout)
-{
-    for (size_t i = 0; i < layout->gpu_count; i++)
-        if (layout->gpus[i].mode == MODE_WHOLE)
-            return true;
-    return false;
-}
-
 struct request prediction_request(const struct study *s, const struct size_class *c,
                                   const struct inventory *layout)
 {
     struct measured_use use = { c->peak_bytes, c->load_percent / 100.0, 1 };
     if (s->by_profile)
         return request_by_profile(c, layout);
-    if (!c->profile || has_whole_gpu(layout)) /* a job with --exact would wait beside that GPU */
+    if (!c->profile || right_size_queue_has_whole_gpu(layout))
         return c->request;
     return right_size_slice_advice(c->model, c->profile, &use);
 }

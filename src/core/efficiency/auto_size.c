@@ -284,7 +284,7 @@ void auto_size_add_options(struct text *t, const struct inventory *inv, const st
     estimate.earlier_measured = estimate.later_measured = true;
     const struct gpu *gpu = find_part(inv, old, estimate, &size);
     struct request r = auto_size_request(inv, old, estimate, false);
-    if (gpu && r.kind == REQUEST_BY_SIZE)
+    if (gpu && r.kind == REQUEST_BY_SIZE && !right_size_queue_has_whole_gpu(inv))
         r = size.advised;
     r.mem_bytes = request_memory_bytes(&r);
     if (r.kind == REQUEST_GPUS)

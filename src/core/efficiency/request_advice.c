@@ -136,8 +136,8 @@ static struct measured_use small_jobs_use(const struct recent_jobs *r, const str
     return all;
 }
 
-static bool advise_memory(const struct recent_jobs *r, const struct gpu *gpu,
-                          struct request_advice *a)
+static bool advise_memory(const struct recent_jobs *r, const struct inventory *inv,
+                          const struct gpu *gpu, struct request_advice *a)
 {
     AUTO(text) struct text options = TEXT_INIT;
     struct right_size size;
@@ -147,7 +147,9 @@ static bool advise_memory(const struct recent_jobs *r, const struct gpu *gpu,
         return false;
     a->under_bytes = (use.peak_bytes / GIB + 1) * GIB;
     a->slowdown = size.slowdown;
-    right_size_add_options(&options, &size.advised, &gpu->gpu_model, size.profile);
+    const struct request *advised =
+        right_size_queue_has_whole_gpu(inv) ? &size.request : &size.advised;
+    right_size_add_options(&options, advised, &gpu->gpu_model, size.profile);
     if (!limits_suffice(r, a)) {
         text_add(&options, " --time ");
         text_add_limit(&options, advised_limit_us(r, a));
@@ -170,14 +172,15 @@ static bool advise_idle(const struct recent_jobs *r, struct request_advice *a)
     return is_majority(a) && a->idle_us >= IDLE_MIN_US;
 }
 
-bool request_advice_of(const struct recent_jobs *r, const struct gpu *gpu, enum advice_kind kind,
-                       struct request_advice *ret)
+bool request_advice_of(const struct recent_jobs *r, const struct inventory *inv,
+                       enum advice_kind kind, struct request_advice *ret)
 {
     uint32_t jobs = r->completed < RECENT_JOBS ? (uint32_t)r->completed : RECENT_JOBS;
     struct request_advice a = { .kind = kind, .of_jobs = jobs, .slowdown = 1 }, memory = a;
     if (jobs < JOBS_MIN)
         return false;
-    bool found = gpu && advise_memory(r, gpu, &memory);
+    const struct gpu *gpu = right_size_largest_gpu(inv, "");
+    bool found = gpu && advise_memory(r, inv, gpu, &memory);
     a.slowdown = memory.slowdown;
     if (gpu && kind == ADVICE_TIME_LIMIT)
         allow_for_smallest_fit(r, gpu, &a);

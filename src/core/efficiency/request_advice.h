@@ -62,11 +62,11 @@ struct request_advice {
 };
 
 /*
- * Returns false if the evidence supports no advice of this kind. Jobs are sized for `gpu`; without
- * one (NULL), there is no advice on memory.
+ * Returns false if the evidence supports no advice of this kind. Jobs are sized for the largest
+ * GPU; without a GPU, there is no advice on memory.
  */
-bool request_advice_of(const struct recent_jobs *r, const struct gpu *gpu, enum advice_kind kind,
-                       struct request_advice *ret);
+bool request_advice_of(const struct recent_jobs *r, const struct inventory *inv,
+                       enum advice_kind kind, struct request_advice *ret);
 /* Appends the sentence. `whose` is "your" or "alice's". */
 void request_advice_add_text(struct text *t, const struct request_advice *a, const char *whose);
 

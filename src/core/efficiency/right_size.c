@@ -95,6 +95,14 @@ struct request right_size_slice_advice(const struct gpu_model *model, const stru
     return r;
 }
 
+bool right_size_queue_has_whole_gpu(const struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inv->gpus[i].pool == POOL_QUEUE && inv->gpus[i].mode == MODE_WHOLE)
+            return true;
+    return false;
+}
+
 /* Rounded up to a tenth, apart from the rounding error of fractions in ppm. */
 static double slowdown_on(const struct measured_use *use, double fraction)
 {

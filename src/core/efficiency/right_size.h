@@ -57,6 +57,9 @@ struct request right_size_slice_request(const struct gpu_model *model, const str
 struct request right_size_slice_advice(const struct gpu_model *model, const struct profile *p,
                                        const struct measured_use *use);
 
+/* If true, advise the plain request: a job with `exact` would wait while that GPU is idle. */
+bool right_size_queue_has_whole_gpu(const struct inventory *inv);
+
 /* Appends "--slice 1g.10gb" or "--gpu-mem 7G --gpu-compute 3/7". `p` is NULL for a share. */
 void right_size_add_options(struct text *t, const struct request *r, const struct gpu_model *model,
                             const struct profile *p);

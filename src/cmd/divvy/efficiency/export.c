@@ -136,13 +136,12 @@ static void add_note(const char *sentence, void *list)
 json_t *report_to_json(const struct report *r)
 {
     const struct efficiency_group *users = &report_main_period(r)->groups[EFFICIENCY_USER];
-    const struct gpu *gpu = right_size_largest_gpu(&r->gpus, "");
     json_t *j = period_to_json(r, report_main_period(r));
     json_t *advice = json_array(), *notes = json_array();
     struct request_advice a;
     for (size_t i = 0; i < users->count; i++)
         for (enum advice_kind kind = 0; users->lines[i]->recent && kind < ADVICE_KINDS; kind++)
-            if (request_advice_of(users->lines[i]->recent, gpu, kind, &a))
+            if (request_advice_of(users->lines[i]->recent, &r->gpus, kind, &a))
                 json_add(advice, advice_to_json(users->lines[i]->name, &a));
     report_each_caveat(r, add_note, notes);
     json_put(j, "advice", advice);

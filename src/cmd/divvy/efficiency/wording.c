@@ -55,14 +55,13 @@ bool report_has_column(const struct report *r, enum efficiency_by by, enum figur
 void report_each_advice(const struct report *r, report_sentence_fn fn, void *arg)
 {
     const struct efficiency_group *users = &report_main_period(r)->groups[EFFICIENCY_USER];
-    const struct gpu *gpu = right_size_largest_gpu(&r->gpus, "");
     for (size_t i = 0; i < users->count; i++) {
         const struct efficiency_line *l = users->lines[i];
         auto_free char *name = text_fmt("%s's", l->name);
         for (enum advice_kind kind = 0; l->recent && kind < ADVICE_KINDS; kind++) {
             AUTO(text) struct text t = TEXT_INIT;
             struct request_advice a;
-            if (!request_advice_of(l->recent, gpu, kind, &a))
+            if (!request_advice_of(l->recent, &r->gpus, kind, &a))
                 continue;
             request_advice_add_text(&t, &a, text_same(l->name, r->reader) ? "your" : name);
             fn(t.buf, arg);

@@ -102,6 +102,16 @@ static void a_mig_gpu_is_sized_by_its_mode(void **state)
     expect(0, 0, "--gpu-mem 39G");
 }
 
+static void the_advised_request_can_use_a_gpu_that_stays_whole(void **state)
+{
+    (void)state;
+    add(gpu_model_a100_80(), MODE_AUTO);
+    struct inventory_gpu *whole = add(gpu_model_a100_80(), MODE_WHOLE);
+    expect(5, 10, "--gpu-mem 6G");
+    whole->pool = POOL_OFF;
+    expect(5, 10, "--gpu-mem 6G --exact");
+}
+
 static void mixed_models_are_all_used_if_the_task_fits(void **state)
 {
     (void)state;
@@ -232,6 +242,7 @@ int main(void)
         cmocka_unit_test_teardown(gpus_that_cannot_be_divided_stay_whole, reset),
         cmocka_unit_test_teardown(a_quarantined_gpu_offers_no_share, reset),
         cmocka_unit_test_teardown(a_mig_gpu_is_sized_by_its_mode, reset),
+        cmocka_unit_test_teardown(the_advised_request_can_use_a_gpu_that_stays_whole, reset),
         cmocka_unit_test_teardown(mixed_models_are_all_used_if_the_task_fits, reset),
         cmocka_unit_test_teardown(a_whole_gpu_is_what_unmanaged_processes_leave, reset),
         cmocka_unit_test_teardown(a_free_gpu_is_used_beside_a_larger_one_with_other_programs,

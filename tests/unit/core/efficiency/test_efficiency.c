@@ -176,16 +176,37 @@ static void repeat(struct recent_jobs *r, size_t times, struct job_evidence job)
         recent_jobs_add(r, &job);
 }
 
-static void expect_advice(const struct recent_jobs *r, enum advice_kind kind, const char *wanted)
+/* On two A100, of which the first is in mode auto. */
+static void expect_advice_beside(enum gpu_mode second, const struct recent_jobs *r,
+                                 enum advice_kind kind, const char *wanted)
 {
     AUTO(text) struct text t = TEXT_INIT;
     struct request_advice a;
-    auto_free struct gpu *gpu = mem_new(sizeof *gpu);
-    gpu->mig_capable = true;
-    assert_int_equal(gpu_model_find("a100-80gb", &gpu->gpu_model, NULL), 0);
-    if (request_advice_of(r, gpu, kind, &a))
+    auto_free struct inventory_gpu *gpus = mem_new(2 * sizeof *gpus);
+    for (size_t i = 0; i < 2; i++) {
+        gpus[i].pool = POOL_QUEUE;
+        gpus[i].mode = i ? second : MODE_AUTO;
+        gpus[i].gpu.mig_capable = true;
+        assert_int_equal(gpu_model_find("a100-80gb", &gpus[i].gpu.gpu_model, NULL), 0);
+    }
+    if (request_advice_of(r, &(struct inventory){ .gpus = gpus, .gpu_count = 2 }, kind, &a))
         request_advice_add_text(&t, &a, "your");
     assert_string_equal(t.buf, wanted);
+}
+
+static void expect_advice(const struct recent_jobs *r, enum advice_kind kind, const char *wanted)
+{
+    expect_advice_beside(MODE_AUTO, r, kind, wanted);
+}
+
+static void the_advised_request_can_use_a_gpu_that_stays_whole(void **state)
+{
+    (void)state;
+    struct recent_jobs r = { .completed = 0 };
+    repeat(&r, 10, used(7.5));
+    expect_advice_beside(MODE_WHOLE, &r, ADVICE_GPU_MEMORY,
+                         "All of your last 10 completed jobs used under 8 GiB of GPU memory; ask "
+                         "for --gpu-mem 9G");
 }
 
 static void memory_advice_names_its_evidence(void **state)
@@ -341,6 +362,7 @@ int main(void)
         cmocka_unit_test(tenants_are_clipped_to_the_period),
         cmocka_unit_test(a_job_counts_once_however_many_gpus_it_has),
         cmocka_unit_test(completion_runs_from_eligibility_to_the_last_attempt),
+        cmocka_unit_test(the_advised_request_can_use_a_gpu_that_stays_whole),
         cmocka_unit_test(memory_advice_names_its_evidence),
         cmocka_unit_test(the_advice_for_a_light_job_selects_its_slice),
         cmocka_unit_test(a_smaller_request_comes_with_a_limit_that_allows_for_its_slowdown),
