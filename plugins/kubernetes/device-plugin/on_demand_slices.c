@@ -59,7 +59,9 @@ struct pending_pods {
     /* The pod being handled. */
     char *uid; /* NULL: none */
     char profile[PROFILE_NAME_SIZE];
-    char *layout; /* the layout file to request */
+    struct inventory gpus;
+    struct demand all; /* in slices, with the reservations of other pods */
+    char *layout;      /* the layout file to request */
     struct apiserver_call *leasing;
     struct divvyd_call *asking;
 };
@@ -89,6 +91,7 @@ static void retry_after(struct pending_pods *w, int64_t span_us)
         pod->due_us = clock_now().boot_us + span_us;
     free(take_ptr(w->uid));
     free(take_ptr(w->layout));
+    inventory_done(&w->gpus);
     plan_next(w);
 }
 
@@ -334,29 +337,6 @@ static void read_lease(void *arg, int code, json_t *lease, const char *why)
     w->leasing = apiserver_request(w->plugin->api, "PUT", path, lease, on_lease_written, w);
 }
 
-/*
- * A slice on a node that the pod cannot use would be wasted, and would keep other nodes from
- * creating one.
- */
-static void on_node(void *arg, int code, json_t *node, const char *why)
-{
-    struct pending_pods *w = arg;
-    const struct pod *pod = find(w, w->uid);
-    (void)why; /* if the node cannot be read, skip the check */
-    w->leasing = NULL;
-    auto_json json_t *needs = pod ? json_loads(pod->needs, 0, NULL) : NULL;
-    if (!pod || (code == 0 && !(node_affinity_matches(needs, node) &&
-                                pod_requests_fit(json_object_get(needs, "requests"), node)))) {
-        end(w);
-        return;
-    }
-    auto_free char *name = text_fmt("divvy-%s", pod->uid), *path = lease_path(w, "");
-    auto_json json_t *lease =
-        json_pack("{s:s,s:s,s:{s:s},s:o}", "apiVersion", "coordination.k8s.io/v1", "kind", "Lease",
-                  "metadata", "name", name, "spec", lease_spec(w));
-    w->leasing = apiserver_request(w->plugin->api, "POST", path, lease, on_lease_written, w);
-}
-
 /* The resource name and the replicas that a new slice of a profile would get. */
 static struct device offered_as(const struct plugin *p, const char *profile)
 {
@@ -386,25 +366,60 @@ static int by_due_time(const void *a, const void *b)
     return clock_compare(&x->due_us, &y->due_us);
 }
 
-/* The other pods that have no slice yet. `list` holds FIT_TOGETHER_MAX demands. */
+/* True also if `node` is NULL. */
+static bool may_run_on(const struct pod *pod, const json_t *node)
+{
+    auto_json json_t *needs = json_loads(pod->needs, 0, NULL);
+    return !node || (node_affinity_matches(needs, node) &&
+                     pod_requests_fit(json_object_get(needs, "requests"), node));
+}
+
+/* The other pods for this node that have no slice yet. `list` holds FIT_TOGETHER_MAX demands. */
 static struct waiting_demands list_waiting(const struct pending_pods *w, const struct pod *served,
-                                           struct demand *list)
+                                           const json_t *node, struct demand *list)
 {
     auto_free struct pod *pods = mem_dup(w->pods, w->count * sizeof *pods);
     size_t count = 0;
     qsort(pods, w->count, sizeof *pods, by_due_time);
     for (size_t i = 0; i < w->count && count < FIT_TOGETHER_MAX; i++)
-        if (pods[i].uid != served->uid && !reservation_of(w, pods[i].uid))
+        if (pods[i].uid != served->uid && !reservation_of(w, pods[i].uid) &&
+            may_run_on(&pods[i], node))
             list[count++] = in_slices(w->plugin, pods[i].demand);
     return (struct waiting_demands){ list, count };
+}
+
+/*
+ * A slice on a node that the pod cannot use would be wasted, and would keep other nodes from
+ * creating one.
+ */
+static void on_node(void *arg, int code, json_t *node, const char *why)
+{
+    struct pending_pods *w = arg;
+    const struct pod *pod = find(w, w->uid);
+    (void)why; /* if the node cannot be read, skip the check */
+    w->leasing = NULL;
+    const json_t *known = code == 0 ? node : NULL;
+    if (!pod || !may_run_on(pod, known)) {
+        end(w);
+        return;
+    }
+    struct demand others[FIT_TOGETHER_MAX];
+    AUTO(text) struct text layout = TEXT_INIT;
+    const struct waiting_demands waiting = list_waiting(w, pod, known, others);
+    (void)demand_layout(&w->gpus, &w->all, w->profile, waiting, &layout); /* known to fit */
+    w->layout = text_take(&layout);
+    auto_free char *name = text_fmt("divvy-%s", pod->uid), *path = lease_path(w, "");
+    auto_json json_t *lease =
+        json_pack("{s:s,s:s,s:{s:s},s:o}", "apiVersion", "coordination.k8s.io/v1", "kind", "Lease",
+                  "metadata", "name", name, "spec", lease_spec(w));
+    w->leasing = apiserver_request(w->plugin->api, "POST", path, lease, on_lease_written, w);
 }
 
 static void on_inventory(void *arg, int code, const char *text)
 {
     struct pending_pods *w = arg;
     const struct pod *pod = find(w, w->uid);
-    AUTO(inventory) struct inventory gpus = { .gpus = NULL };
-    AUTO(text) struct text layout = TEXT_INIT;
+    AUTO(text) struct text unused = TEXT_INIT;
     auto_json json_t *j = NULL;
     w->asking = NULL;
     if (!pod) {
@@ -412,28 +427,27 @@ static void on_inventory(void *arg, int code, const char *text)
         return;
     }
     if (code < 0 || json_parse(text, strlen(text), "divvyd's response", &j, NULL) < 0 ||
-        inventory_from_json(j, &gpus, NULL) < 0) {
+        inventory_from_json(j, &w->gpus, NULL) < 0) {
         back_off(w);
         return;
     }
-    const struct demand all = in_slices(w->plugin, with_reservations(w, pod));
+    w->all = in_slices(w->plugin, with_reservations(w, pod));
     const struct demand own = in_slices(w->plugin, pod->demand);
-    const char *profile = demand_missing(&gpus, &all);
+    const char *profile = demand_missing(&w->gpus, &w->all);
     if (!profile || !demand_has(&pod->demand, profile)) {
         end(w);
         return;
     }
-    struct demand others[FIT_TOGETHER_MAX];
-    const struct waiting_demands waiting = list_waiting(w, pod, others);
-    if (!demand_may_fit(&gpus, &own) || !demand_layout(&gpus, &all, profile, waiting, &layout)) {
-        if (demand_may_change(&gpus))
+    const struct waiting_demands nobody = { .count = 0 }; /* they only change the position */
+    if (!demand_may_fit(&w->gpus, &own) ||
+        !demand_layout(&w->gpus, &w->all, profile, nobody, &unused)) {
+        if (demand_may_change(&w->gpus))
             back_off(w);
         else
             end(w);
         return;
     }
     text_fit(w->profile, sizeof w->profile, profile);
-    w->layout = text_take(&layout);
     auto_free char *path = text_fmt("/api/v1/nodes/%s", w->plugin->node);
     w->leasing = apiserver_request(w->plugin->api, "GET", path, NULL, on_node, w);
 }
@@ -646,5 +660,6 @@ void pending_pods_free(struct pending_pods *w)
     free(w->pods);
     free(w->uid);
     free(w->layout);
+    inventory_done(&w->gpus);
     free(w);
 }

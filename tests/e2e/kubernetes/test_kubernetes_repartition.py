@@ -12,6 +12,7 @@ from harness import until
 
 pytest.importorskip("grpc", reason="grpc is not here (Debian: python3-grpcio)")
 import kubelet as stand_in  # noqa: E402  it needs grpc
+from apiserver import place_of  # noqa: E402
 from device_plugin import CARD, LARGE, SMALL, Plugin, divvy, kubelet, leases  # noqa: E402, F401
 from kubernetes_node import LAYOUTS, NODES, PODS, Node, destroy_large, node, plugin, pytestmark, wait_for_slice  # noqa: E402, F401
 
@@ -215,3 +216,42 @@ def test_a_pod_that_waits_gets_mig_turned_on(plugin: Plugin, divvy: harness.Divv
     wait_for_slice(node, "large", all_of_it)
     until(lambda: kubelet.counts(all_of_it) == (1, 1) and node.offers(CARD) == 0, "the card that nobody has becomes a slice")
     assert set(leases(divvy)) == {"ml/train/main"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("order", [
+    "2g.20gb 2g.20gb 3g.40gb",
+    "2g.20gb 4g.40gb@elsewhere 1g.10gb@elsewhere 2g.20gb 3g.40gb",
+])
+def test_pending_pods_that_fit_one_gpu_all_get_their_slices(box: harness.Box, kubelet: stand_in.Kubelet,  # noqa: F811
+                                                            node: Node, order: str) -> None:  # noqa: F811
+    """A pod with @ selects the nodes of another zone."""
+    def all_are_running() -> bool:
+        """Starts each pod as soon as its resource is free, as the scheduler and the kubelet do."""
+        for name, resource in pods.items():
+            taken = [held for held, _ in kubelet.pods.values()].count(resource)
+            if f"ml/{name}" not in kubelet.pods and kubelet.counts(resource)[1] > taken:
+                node.api.remove(f"{PODS}/{name}")  # a watch of unscheduled pods reports a binding as a deletion
+                node.send(name, resource)
+                until(lambda: place_of(f"{elections}/divvy-uid-{name}") not in node.api.objects, "the plugin has seen it")
+                kubelet.admit(f"ml/{name}", resource)
+                kubelet.start(f"ml/{name}")
+                node.send(name, resource, startTime="2026-12-24T12:00:00Z")
+        return len(kubelet.pods) == len(pods)
+
+    box.machine.up("a100-80gb")
+    box.divvy.configure("cdi: on\ncards: {default: {pool: kubernetes, mode: slices}}\n")
+    box.divvy.start()
+    box.divvy.run("slice", "create", "--yes", "gpu0", "7g.80gb")  # enables MIG, so that no pod waits for that
+    box.divvy.run("slice", "destroy", "gpu0/7g.80gb@0")
+    pods, elections = {}, "/apis/coordination.k8s.io/v1/namespaces/default/leases"
+    for number, word in enumerate(order.split()):
+        profile, _, zone = word.partition("@")
+        name, resource = f"pod{number}", f"nvidia.com/mig-{profile}"
+        wait_for_slice(node, name, resource, nodeSelector={"zone": zone} if zone else {})
+        if not zone:
+            pods[name] = resource
+    with contextlib.ExitStack() as stack:
+        stack.callback(Plugin(box, "--node=n1", f"--api-server={node.api.url}", "--cut-after=1").start().stop)
+        until(all_are_running, "all pods for this node run")
+        assert set(leases(box.divvy)) == {f"ml/{name}/main" for name in pods}
