@@ -74,14 +74,33 @@ static struct pod *find(const struct pending_pods *w, const char *uid)
     return NULL;
 }
 
-static void plan_next(struct pending_pods *w)
+/*
+ * When the next pod is served. That waits for the reservations of scheduled pods to end: such a pod
+ * may already hold its slices, and would then seem to need as many again.
+ */
+static int64_t next_turn_us(const struct pending_pods *w)
 {
     int64_t next_us = INT64_MAX;
     for (size_t i = 0; i < w->count; i++)
         next_us = w->pods[i].due_us < next_us ? w->pods[i].due_us : next_us;
+    for (size_t i = 0; i < w->reservation_count; i++)
+        if (w->reservations[i].until_us > next_us && !find(w, w->reservations[i].uid))
+            next_us = w->reservations[i].until_us;
+    return next_us > w->not_before_us ? next_us : w->not_before_us;
+}
+
+static void plan_next(struct pending_pods *w)
+{
     if (w->count && !w->uid)
-        loop_at(w->plugin->loop, &w->timer,
-                next_us > w->not_before_us ? next_us : w->not_before_us);
+        loop_at(w->plugin->loop, &w->timer, next_turn_us(w));
+}
+
+static void end_turn(struct pending_pods *w)
+{
+    free(take_ptr(w->uid));
+    free(take_ptr(w->layout));
+    inventory_done(&w->gpus);
+    plan_next(w);
 }
 
 static void retry_after(struct pending_pods *w, int64_t span_us)
@@ -89,10 +108,7 @@ static void retry_after(struct pending_pods *w, int64_t span_us)
     struct pod *pod = find(w, w->uid);
     if (pod)
         pod->due_us = clock_now().boot_us + span_us;
-    free(take_ptr(w->uid));
-    free(take_ptr(w->layout));
-    inventory_done(&w->gpus);
-    plan_next(w);
+    end_turn(w);
 }
 
 /* Finishes with this pod for now. It is retried if it is still pending later. */
@@ -422,8 +438,8 @@ static void on_inventory(void *arg, int code, const char *text)
     AUTO(text) struct text unused = TEXT_INIT;
     auto_json json_t *j = NULL;
     w->asking = NULL;
-    if (!pod) {
-        end(w);
+    if (!pod || next_turn_us(w) > clock_now().boot_us) { /* a pod has been scheduled meanwhile */
+        end_turn(w);
         return;
     }
     if (code < 0 || json_parse(text, strlen(text), "divvyd's response", &j, NULL) < 0 ||

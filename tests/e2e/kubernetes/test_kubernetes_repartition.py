@@ -222,6 +222,7 @@ def test_a_pod_that_waits_gets_mig_turned_on(plugin: Plugin, divvy: harness.Divv
 @pytest.mark.parametrize("order", [
     "2g.20gb 2g.20gb 3g.40gb",
     "2g.20gb 4g.40gb@elsewhere 1g.10gb@elsewhere 2g.20gb 3g.40gb",
+    "1g.10gb 1g.10gb 1g.20gb 3g.40gb",
 ])
 def test_pending_pods_that_fit_one_gpu_all_get_their_slices(box: harness.Box, kubelet: stand_in.Kubelet,  # noqa: F811
                                                             node: Node, order: str) -> None:  # noqa: F811
