@@ -76,6 +76,13 @@
   simulated: NOT_SUPPORTED
   functions: [nvmlGpuInstanceGetComputeInstanceProfileInfo, nvmlGpuInstanceGetComputeInstanceProfileInfoV]
 
+- reason: >-
+    In an H100's 7g.80gb, NVML gives a 3c the 60 SMs of a 3g.40gb. The model file has an unconfirmed 48.
+  argument: 2
+  real: SUCCESS
+  simulated: SUCCESS
+  functions: [nvmlGpuInstanceGetComputeInstanceProfileInfo, nvmlGpuInstanceGetComputeInstanceProfileInfoV]
+
 - reason: A call that is both invalid and forbidden fails either way. The simulator checks the permission first.
   argument: 77
   real: INVALID_ARGUMENT

@@ -102,6 +102,14 @@ def change_at_random(machines, seed):
             calls.survey(session, machines.addresses())
 
 
+def read_parts_of_the_largest_instance(machines):
+    with machines.session("writer") as writer:
+        calls.destroy_all(writer)
+        gi = calls.create_instance(writer, 0, 0)
+        for compute_profile in range(5):
+            calls.read_compute_profile(writer, gi, compute_profile)
+
+
 def cut_for_jobs(machines):
     """A 3g.40gb, a 1g.10gb+me and a 1g.10gb."""
     with machines.session("writer") as writer:
@@ -131,6 +139,7 @@ def compare_nvml(model):
         machines.survey("user", *NOBODY)
         for seed in SEEDS:
             change_at_random(machines, seed)
+        read_parts_of_the_largest_instance(machines)
         cut_for_jobs(machines)
         machines.survey("new session")
         machines.survey("user", *NOBODY)
