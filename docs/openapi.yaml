@@ -1196,7 +1196,7 @@ paths:
   /v1/jobs/{id}/cancel:
     post:
       operationId: cancelJob
-      summary: Cancel a pending or running job (owner and operators)
+      summary: Cancel an unfinished job (owner and operators)
       parameters:
         - {$ref: "#/components/parameters/Id"}
       requestBody:
@@ -1210,7 +1210,7 @@ paths:
   /v1/jobs/{id}/hold:
     post:
       operationId: holdJob
-      summary: Hold a pending job (owner and operators)
+      summary: Hold a job (owner and operators). One that has started keeps running, and is held if it returns to the queue
       parameters:
         - {$ref: "#/components/parameters/Id"}
       requestBody:
@@ -2659,6 +2659,8 @@ components:
         bound_us: {type: integer, description: "With `soft_defaults`: how far `limit_us` can grow while other jobs slow down this job on a shared GPU. Absent for other jobs"}
         extended_us: {type: integer, description: "The part of `limit_us` that was added in this attempt, for time lost to other jobs on a shared GPU or by release 0.4. Absent if none"}
         changed_by: {type: string, description: "The last user other than its owner who changed, held, released or requeued it. Absent if there is none"}
+        held_by_max_failures: {type: boolean, description: "It was held because its sweep reached `max_failures`, and has not been released or held on request. Absent for other jobs"}
+        runs_again: {type: boolean, description: "It is `ending`, and is expected to return to the queue. Absent for other jobs"}
         held_by_restore: {type: boolean, description: "It was held because a backup was restored, and has not been released. Absent for other jobs"}
         soft_mem: {type: boolean, description: "It is running, and `mem_bytes` applies only while the host is short of RAM and the job exceeds `needs_mem_bytes`. Absent for other jobs"}
         ends_with_booking: {type: boolean, description: "It was submitted without a time limit for a booking, and cannot run in overtime. It gets at least the rest of a booking in which it starts. Absent for other jobs"}
@@ -2780,6 +2782,7 @@ components:
             properties:
               id: {type: integer, minimum: 1}
               indices: {type: string, description: "Task indexes, such as 3-9, of the array that starts with this job. The default is the job or the whole array"}
+              next_run_only: {type: boolean, default: false, description: "If the job is `ending`, only keep it from running again, and do not shorten its grace period"}
     ManyDone:
       type: object
       required: [done, notes, failed]

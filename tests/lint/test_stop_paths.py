@@ -13,8 +13,8 @@ DAEMON, SUPERVISOR = ROOT / "src/daemon", ROOT / "src/supervise"
 # For each way to end work or to repeat it: the files that may use it, and why.
 USERS = {
     r"\bJOB_EV_STOP\b": {"jobs/stop.c": "the one path"},
-    r"->requeue(_requested)? = ": {"jobs/stop.c": "the one path", "jobs/jobs.c": "loads the stored decision"},
-    r"\bstore_set_requeue\([^;]*(?<!false), (&?e|NULL)\)": {"jobs/stop.c": "the one path"},
+    r"->requeue = ": {"jobs/stop.c": "the one path"},
+    r"\bNEXT_RUN_(AFTER_STOP|REQUESTED)\b": {"jobs/stop.c": "the one path"},
     r"\.no_requeue\b|\.requeue_on_fault\b": {"jobs/stop.c": "the one path"},
     r"\bjobdir_stop\(": {
         "attempts/attempts.c": "passes on job_stop_request, or withdraws an attempt that no supervisor has",

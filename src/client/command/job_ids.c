@@ -236,28 +236,28 @@ int job_ids_for_each(struct session *s, int argc, char **argv, const char *subco
     return status == STATUS_OK ? printed : status;
 }
 
-/* Requests the action for one argument. On success, appends its ID to `jobs` (may be NULL). */
+/* Requests the action for one argument. On success, appends its ID to `jobs`. */
 static int job_ids_send_action(const struct session *s, struct client *c,
-                               const struct job_id_arg *id, enum job_action what, json_t *jobs)
+                               const struct job_id_arg *id, enum job_action what, bool quiet,
+                               json_t *jobs)
 {
     struct err e = ERR_INIT;
     auto_free char *note = NULL;
     if (client_job_action(c, id->id, what, id->indices, &note, &e) < 0)
         return subcommand_fail(s, &e);
-    if (note)
+    if (note && !quiet)
         subcommand_note("%s", note);
-    if (jobs)
-        (void)json_array_append_new(jobs, json_integer((json_int_t)id->id));
+    json_add(jobs, json_integer((json_int_t)id->id));
     return STATUS_OK;
 }
 
 static bool is_selected(const struct job_ids *call, enum job_action what, const struct job_view *v)
 {
     if (call->after_restore)
-        return v->held_by_restore;
+        return v->hold == JOB_HOLD_RESTORE;
     if (!own_jobs_is_submitted(v))
         return false;
-    return what == JOB_ACTION_HOLD || v->hold;
+    return what == JOB_ACTION_HOLD ? job_view_is_waiting(v) : v->hold != JOB_HOLD_NONE;
 }
 
 /* `v` may stand for several tasks. */
@@ -286,11 +286,11 @@ static bool is_harmless(const struct job_ids *call, int error)
 }
 
 /* Implements --mine and --after-restore. */
-static int act_on_pending(const struct session *s, struct client *c, const struct job_ids *call,
-                          enum job_action what, json_t *done)
+static int act_by_filter(const struct session *s, struct client *c, const struct job_ids *call,
+                         enum job_action what, json_t *done)
 {
     struct err e = ERR_INIT;
-    struct job_filter f = { .states = 1u << JOB_PENDING, .fold = true };
+    struct job_filter f = { .fold = true };
     int more = 1, status = STATUS_OK;
     f.has_uid = call->mine;
     f.uid = getuid();
@@ -349,12 +349,14 @@ int job_ids_run_action(struct session *s, int argc, char **argv, const char *sub
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     auto_json json_t *done = json_array();
     if (c && by_filter)
-        status = act_on_pending(s, c, &jobs, what, done);
+        status = act_by_filter(s, c, &jobs, what, done);
     else if (c)
-        status = job_ids_expand_sweeps(s, c, what == JOB_ACTION_HOLD ? SWEEP_PENDING : SWEEP_HELD,
-                                       &jobs);
+        status = job_ids_expand_sweeps(
+            s, c, what == JOB_ACTION_HOLD ? SWEEP_UNFINISHED : SWEEP_HELD, &jobs);
+    /* Each running job of a batch file would have its own note. */
+    bool quiet = jobs.sweep && what == JOB_ACTION_HOLD && jobs.count > 1;
     for (size_t i = 0; c && i < jobs.count; i++) {
-        int one = job_ids_send_action(s, c, &jobs.items[i], what, done);
+        int one = job_ids_send_action(s, c, &jobs.items[i], what, quiet, done);
         status = status == STATUS_OK ? one : status;
     }
     if (c && jobs.takes_mine)

@@ -14,6 +14,7 @@ struct job_id_arg {
     char *indices; /* task indices, as in core/job/job_array.h; NULL: the job or the whole array */
     bool by_index; /* set by job_ids_resolve: the argument named a task, as in 41_0 */
     bool sweep;    /* set by job_ids_for_each: --sweep was given */
+    bool next_run_only; /* for divvy cancel: it was selected with FILTER_MATCHES_NEXT_RUN */
 };
 
 struct job_ids {

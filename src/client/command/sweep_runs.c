@@ -9,7 +9,6 @@
 #include "client/render/table.h"
 #include "client/rpc/single_request.h"
 #include "core/job/job_array.h"
-#include "core/messages/markers.h"
 
 #define ALL_STATES ((1u << JOB_STATES) - 1)
 #define UNLISTED JOB_STATES /* in place of a state */
@@ -45,9 +44,7 @@ static int by_id(const void *key, const void *task)
 
 bool sweep_is_held_by_limit(const struct job_view *v)
 {
-    if (v->state != JOB_PENDING || v->hold != JOB_HOLD_USER)
-        return false;
-    return v->reason && strstr(v->reason, MARKER_FAILURE_LIMIT);
+    return v->state == JOB_PENDING && v->hold == JOB_HOLD_MAX_FAILURES;
 }
 
 static void record_run(struct sweep_task *task, const struct job_view *v)

@@ -5,7 +5,6 @@
 
 #include "base/cleanup.h"
 #include "base/location/id_prefix.h"
-#include "core/messages/markers.h"
 #include "core/messages/reason.h"
 
 static enum wording wording = WORDING_RELEASED;
@@ -15,7 +14,7 @@ void client_set_wording(enum wording w)
     wording = w;
 }
 
-/* The hold of --max-failures is stored as a sentence, in which the sweep's ID follows an option. */
+/* The cause of a hold is stored as a sentence, which can suggest a command for the sweep. */
 static void name_server_of_held_sweep(struct reason *r)
 {
     static const char option[] = "--sweep ";
@@ -23,7 +22,7 @@ static void name_server_of_held_sweep(struct reason *r)
         return;
     struct reason_clause *cause = &r->clauses[1];
     const char *id = strstr(cause->text, option);
-    if (!id || !strstr(cause->text, MARKER_FAILURE_LIMIT))
+    if (!id)
         return;
     id += strlen(option);
     auto_free char *named =

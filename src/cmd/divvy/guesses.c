@@ -166,15 +166,17 @@ static void select_job(struct selection *found, const struct job_view *v)
 
 static int select_own(struct client *c, uint32_t states, struct selection *found, struct err *e)
 {
+    uint32_t listed = states == WAITING ? UNFINISHED : states;
     struct job_filter f = {
-        .has_uid = true, .uid = getuid(), .states = states, .fold = true, .after = found->first - 1
+        .has_uid = true, .uid = getuid(), .states = listed, .fold = true, .after = found->first - 1
     };
     int more = 1;
     while (more > 0) {
         AUTO(job_list) struct job_list page = { .jobs = NULL };
         more = client_jobs(c, &f, &page, e);
         for (size_t i = 0; i < page.count; i++)
-            select_job(found, &page.jobs[i]);
+            if (states != WAITING || job_view_is_waiting(&page.jobs[i]) || page.jobs[i].hold)
+                select_job(found, &page.jobs[i]);
     }
     return more;
 }

@@ -308,9 +308,7 @@ static int act_on_named(const struct call *c, enum job_action what, const char *
 {
     AUTO(jobs) struct job_query jobs = { .list = NULL };
     struct err e = ERR_INIT;
-    struct job_filter mine = {
-        .has_uid = true, .uid = getuid(), .fold = true, .states = 1u << JOB_PENDING
-    };
+    struct job_filter mine = { .has_uid = true, .uid = getuid(), .fold = true };
     size_t found = 0;
     AUTO_PTR(client_close) struct client *client = command_connect();
     int status = EXIT_SUCCESS;
@@ -320,7 +318,8 @@ static int act_on_named(const struct call *c, enum job_action what, const char *
         return command_fail("%s", e.text);
     for (size_t i = 0; i < jobs.count; i++) {
         AUTO(text) struct text id = TEXT_INIT;
-        if (!text_same(jobs.list[i].name, name))
+        bool applies = job_view_is_waiting(&jobs.list[i]) || jobs.list[i].hold;
+        if (!applies || !text_same(jobs.list[i].name, name))
             continue;
         job_view_add_id(&id, &jobs.list[i]);
         status |= act(c, what, (char *[]){ id.buf, NULL });

@@ -181,6 +181,27 @@ static void write_exit(json_t *j, const void *view)
     json_put(j, "exit_status", ended ? json_integer(job_exit_status(&v->exit)) : json_null());
 }
 
+/* Released clients know only "user" and "operator" as the value of "hold". */
+static void write_hold(json_t *j, const void *view)
+{
+    const struct job_view *v = view;
+    enum job_hold shown = job_hold_is_automatic(v->hold) ? JOB_HOLD_USER : v->hold;
+    json_put_text(j, "hold", shown ? job_hold_name(shown) : NULL);
+    if (v->hold == JOB_HOLD_MAX_FAILURES)
+        json_put_bool(j, "held_by_max_failures", true);
+    if (v->hold == JOB_HOLD_RESTORE)
+        json_put_bool(j, "held_by_restore", true);
+}
+
+static void read_automatic_hold(struct fields *f, void *view)
+{
+    struct job_view *v = view;
+    if (fields_bool(f, "held_by_max_failures", false))
+        v->hold = JOB_HOLD_MAX_FAILURES;
+    if (fields_bool(f, "held_by_restore", false))
+        v->hold = JOB_HOLD_RESTORE;
+}
+
 JSON_DEFINE_WITH(request)
 JSON_DEFINE_WITH(placement)
 
@@ -207,7 +228,9 @@ static const struct json_row view_rows[] = {
     { "arguments", VIEW(arguments), JSON_OMITTED, LONG_TEXT, VIEW_IF(arguments) },
     { "preempted", JSON_GROUP, .rows = preempted_rows, VIEW_IF(preempted.times) },
     { "rerun", JSON_GROUP, JSON_OMITTED, .rows = rerun_rows, VIEW_IF(rerun.id) },
-    { "hold", VIEW(hold), JSON_OR_NULL, JSON_NAMED_BY(job_hold_name, JOB_HOLD_OPERATOR) },
+    { "hold", VIEW(hold), JSON_READ_ONLY, JSON_NAMED_BY(job_hold_name, JOB_HOLD_OPERATOR) },
+    { "", .write = write_hold, .read = read_automatic_hold },
+    { "runs_again", VIEW(runs_again), JSON_OMITTED },
     { "dependency", VIEW(dependency), LONG_TEXT },
     { "array", JSON_GROUP, .rows = array_rows, VIEW_IF(array_id) },
     { "", .write = write_exit },

@@ -62,6 +62,7 @@ struct job_view {
     const char *suggested_request;  /* after --gpu-mem auto: "--gpu-mem 7G"; NULL: none */
     struct job_preempted preempted;
     struct job_rerun rerun;
+    bool runs_again;           /* it is ending, and is expected to return to the queue */
     struct job_exit exit;      /* kind EXIT_NONE until it has ended; throttling may be known */
     uint32_t cpu_weight_milli; /* CPU weight per task while it runs; 0: none */
     uint32_t pids;             /* process limit per task; set by the server, not requested */
@@ -89,6 +90,12 @@ struct job_view {
 static inline enum job_state job_view_latest_state(const struct job_view *v)
 {
     return v->rerun.id ? v->rerun.state : v->state;
+}
+
+/* True if the job has a run before it. One that is ending for a requeue has also started. */
+static inline bool job_view_is_waiting(const struct job_view *v)
+{
+    return v->state == JOB_PENDING || v->state == JOB_PREPARING || v->runs_again;
 }
 
 /* Which fields the requester may see. */

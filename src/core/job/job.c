@@ -84,7 +84,7 @@ int job_state_parse(const char *word, enum job_state *ret)
     return 0;
 }
 
-static const char *const hold_words[] = { "", "user", "operator" };
+static const char *const hold_words[] = { "", "user", "operator", "max_failures", "restore" };
 
 const char *job_hold_name(enum job_hold h)
 {

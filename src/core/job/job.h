@@ -125,10 +125,33 @@ struct placement_item *placement_add(struct placement *p);
 /* Appends "gpu0/2g.20gb@4, gpu1/2g.20gb@0", or "gpu0, gpu1" for whole GPUs. */
 void placement_add_text(struct text *t, const struct placement *p);
 
-/* Who put a job on hold. The owner cannot release an operator's hold. */
-enum job_hold { JOB_HOLD_NONE = 0, JOB_HOLD_USER, JOB_HOLD_OPERATOR };
-const char *job_hold_name(enum job_hold h); /* "", "user", "operator" */
+/*
+ * Who holds a job, which keeps it from starting, or from starting again. The owner can release every
+ * hold but an operator's.
+ */
+enum job_hold {
+    JOB_HOLD_NONE = 0,
+    JOB_HOLD_USER,
+    JOB_HOLD_OPERATOR,
+    JOB_HOLD_MAX_FAILURES, /* too many jobs of its sweep have failed */
+    JOB_HOLD_RESTORE,      /* it may have run since the backup that was restored */
+};
+const char *job_hold_name(enum job_hold h); /* as stored: "", "user", "operator", … */
 int job_hold_parse(const char *word, enum job_hold *ret);
+
+/* True for a hold that nobody asked for. The API shows it as the owner's, with a further key. */
+static inline bool job_hold_is_automatic(enum job_hold h)
+{
+    return h == JOB_HOLD_MAX_FAILURES || h == JOB_HOLD_RESTORE;
+}
+
+/* Whether a job runs again when its attempt ends. The values are stored. */
+enum job_next_run {
+    NEXT_RUN_BY_EXIT = 0, /* only with --retries, or for a cause that core/job/stop.h reruns */
+    NEXT_RUN_AFTER_STOP,  /* divvyd is stopping it for now; void if it ends by itself first */
+    NEXT_RUN_REQUESTED,   /* somebody has requeued it */
+    NEXT_RUN_NEVER,       /* somebody has cancelled it */
+};
 
 /* How a job got its account, or its QOS. The values are stored. */
 enum job_choice {
@@ -217,7 +240,6 @@ struct job_attrs {
     bool warns_in_time;      /* that command is a time warning, which no limit may hold back */
     bool has_params;         /* its spec has `params` */
     bool attached;           /* started by `divvy run` */
-    bool cancel_requested;   /* it never runs again, however its attempt ends */
     bool auto_rerun;         /* it has used up its rerun on a whole GPU for lack of memory */
     bool auto_maybe_short;   /* --gpu-mem auto: its part of a GPU may have been too small */
     bool missed_busy_sample; /* in this attempt, its GPU had a load that could not be attributed */
@@ -225,12 +247,11 @@ struct job_attrs {
     bool soft_time;          /* it has no --time, and may run beyond its nominal length */
     bool soft_mem;           /* in views: mem_bytes applies only while the host is short of RAM */
     bool passed_reservation; /* it yields to that in overtime (daemon/queue/overtime.h) */
-    bool access_refused;  /* its owner may not use its account or QOS (daemon/jobs/readmission.h) */
-    bool limit_granted;   /* an operator has extended it beyond the longest time limit */
-    bool may_have_run;    /* it was pending in a restored database, so it appends to its output */
-    bool held_by_restore; /* its hold is that of daemon/jobs/unknown_result.h */
-    bool fails_fast;      /* its submitter waits for it, so it does not wait for its directory */
-    bool gpu_test;        /* it tests a GPU for `divvy verify`, and is left out of the history */
+    bool access_refused; /* its owner may not use its account or QOS (daemon/jobs/readmission.h) */
+    bool limit_granted;  /* an operator has extended it beyond the longest time limit */
+    bool may_have_run;   /* it was pending in a restored database, so it appends to its output */
+    bool fails_fast;     /* its submitter waits for it, so it does not wait for its directory */
+    bool gpu_test;       /* it tests a GPU for `divvy verify`, and is left out of the history */
     bool tenant; /* runs inside the allocation of a benchmark, uncharged; only divvyd sets it */
     /* The service that it belongs to, or "". Only divvyd sets it; no submission can. */
     char service[JOB_SERVICE_MAX + 1];

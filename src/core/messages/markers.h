@@ -17,7 +17,5 @@
 #define MARKER_TRY_AGAIN "try again"
 /* The key that every sentence about the services' GPU limit names, as in released_texts.c. */
 #define MARKER_SERVICE_LIMIT "services.gpus"
-/* Is in the stored reason of a job that is held because too many of its sweep have failed. */
-#define MARKER_FAILURE_LIMIT "(--max-failures)"
 
 #endif

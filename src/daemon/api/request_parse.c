@@ -136,6 +136,7 @@ static int read_task(json_t *json, struct api_tasks *ret, struct err *e)
     fields_open(&f, json, "a job", e);
     ret->id = fields_u64(&f, "id", FIELD_REQUIRED, 1, INT64_MAX, 0);
     ret->indices = fields_text(&f, "indices", FIELD_OPTIONAL, JOB_ARRAY_TEXT_MAX);
+    ret->next_run_only = fields_bool(&f, "next_run_only", false);
     return fields_close(&f, FIELDS_STRICT);
 }
 

@@ -2,7 +2,6 @@
 #include "daemon/attempts/internal.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/log.h"
@@ -14,6 +13,7 @@
 #include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/start_retries.h"
+#include "daemon/jobs/stop.h"
 
 /* How long the end of an attempt may wait for a snapshot that shows its slices free. */
 #define CLEAR_WAIT_US (30 * CLOCK_SECOND)
@@ -22,7 +22,6 @@
 static void requeue(struct job *j, const struct reason *fault, bool is_retry)
 {
     uint32_t number = j->attempt->number;
-    struct err e = ERR_INIT;
     struct reason why = { .count = 0 };
     j->retried += is_retry; /* saved with the reason */
     reason_add(&why, &(struct reason_clause){ .code = REASON_RETRIED,
@@ -34,14 +33,32 @@ static void requeue(struct job *j, const struct reason *fault, bool is_retry)
     else
         reason_add_exit(&why, &j->attempt->exit, j->limit_us);
     bool has_new_cause = is_retry || has_fault;
-    bool keeps_reason = j->attempt->requeue_requested && !has_new_cause;
+    bool keeps_reason = j->next_run != NEXT_RUN_BY_EXIT && !has_new_cause;
     if (!job_transition(j, JOB_EV_REQUEUE, keeps_reason ? NULL : &why))
         return; /* a failed write reloads the state */
-    if (store_set_requeue(j->daemon->store, j->id, false, &e) < 0)
-        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     recall_delay_restart(j);
     j->leftover = number;
     job_defer_action(j);
+}
+
+/* Its try to start has failed for now, which is no result (start_retries.h). */
+static bool tries_again(const struct job *j)
+{
+    return j->attempt->later && job_runs_again(j);
+}
+
+/*
+ * The one place that decides what follows an attempt. A job that returns to the queue waits there for
+ * as long as it is held.
+ */
+static void conclude(struct job *j, const struct reason *fault, bool is_retry)
+{
+    if (tries_again(j))
+        start_retries_delay(j);
+    else if (is_retry || job_runs_again(j))
+        requeue(j, fault, is_retry);
+    else /* a failed write reloads the state */
+        (void)job_transition(j, JOB_EV_CLEARED, fault && fault->count ? fault : NULL);
 }
 
 /* Another placement replaces one that is gone, so every job waits for that. */
@@ -74,14 +91,8 @@ void attempt_fail_start(struct job *j, const struct err *why)
         start_retries_on_fault(j);
     if (!j->attempt->later)
         job_log(j, LOG_ERROR, "%s", why->text);
-    if (!job_transition(j, JOB_EV_EXITED, NULL))
-        return; /* a failed write reloads the state */
-    if (j->attempt->later)
-        start_retries_delay(j);
-    else if (j->attempt->requeue)
-        requeue(j, NULL, false);
-    else /* nothing ran, so there is nothing to clean up */
-        (void)job_transition(j, JOB_EV_CLEARED, NULL);
+    if (job_transition(j, JOB_EV_EXITED, NULL)) /* a failed write reloads the state */
+        conclude(j, NULL, false);               /* nothing ran, so there is nothing to clean up */
 }
 
 void attempt_start_failed(struct job *j, const struct err *why)
@@ -96,9 +107,9 @@ void attempt_start_failed(struct job *j, const struct err *why)
 static void clear(struct job *j)
 {
     struct reason fault = { .count = 0 };
-    if (j->attempt->later && j->attempt->requeue) {
+    if (tries_again(j)) {
         recall_end_delays(j);
-        start_retries_delay(j);
+        conclude(j, NULL, false);
         return;
     }
     if (!auto_sizing_on_exit(j, &fault))
@@ -109,13 +120,10 @@ static void clear(struct job *j)
     }
     bool gets_whole_gpu = oom_rerun_on_exit(j, &fault);
     recall_end_delays(j);
-    bool is_retry = !j->attempt->requeue && job_may_retry(j);
+    bool is_retry = !job_runs_again(j) && job_may_retry(j);
     if (is_retry && !fault.count)
         job_why(j, &fault);
-    if (is_retry || j->attempt->requeue)
-        requeue(j, &fault, is_retry);
-    else /* a failed write reloads the state */
-        (void)job_transition(j, JOB_EV_CLEARED, fault.count ? &fault : NULL);
+    conclude(j, &fault, is_retry);
     if (gets_whole_gpu && j->state == JOB_PENDING) { /* the scheduler still has its share */
         job_dequeue(j);
         job_enqueue(j);

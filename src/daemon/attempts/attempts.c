@@ -345,7 +345,7 @@ static void reconcile_new(struct job *j, int dir)
         relaunch(j, dir);
     else if (j->state == JOB_ENDING && !j->attempt->started_wall_us)
         take_unstarted(j, dir);
-    else if (dir >= 0 || j->attempt->requeue || !recover_unknown_end(j))
+    else if (dir >= 0 || job_runs_again(j) || !recover_unknown_end(j))
         take_vanished(j, dir, "its job directory is missing");
 }
 

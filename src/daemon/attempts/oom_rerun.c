@@ -17,7 +17,7 @@ bool oom_rerun_on_exit(struct job *j, struct reason *why)
     static const struct reason_clause cause = { .code = REASON_VERBATIM,
                                                 .text = "it ran out of memory in its GPU share" };
     const struct attempt *a = j->attempt;
-    if (a->requeue || a->faulted || !ran_out_of_gpu_memory(j))
+    if (job_runs_again(j) || a->faulted || !ran_out_of_gpu_memory(j))
         return false;
     uint32_t mib = job_rerun_gpu_mib(j, a->exit.ended_boot_us);
     if (!mib)

@@ -90,7 +90,7 @@ bool recall_classify_exit(struct job *j, struct reason *why)
 {
     AUTO(text) struct text words = TEXT_INIT;
     struct attempt *a = j->attempt;
-    if (!has_failed(j) || a->requeue)
+    if (!has_failed(j) || job_runs_again(j))
         return false;
     size_t index = share_at_risk(a);
     uint64_t claimant = index == SIZE_MAX ? 0 : a->shares->items[index].recalled_for;

@@ -10,6 +10,7 @@
 #include "core/messages/stop.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/holds.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "core/job/charge.h"
@@ -195,7 +196,6 @@ static struct job *add_missing_job(struct daemon *d, int dir, uint64_t id, struc
 /* The job was requeued or released after the backup. False: it cannot take a new attempt. */
 static bool make_pending(struct job *j)
 {
-    struct daemon *d = j->daemon;
     if (j->state == JOB_STARTING || j->state == JOB_RUNNING) {
         j->verdict = JOB_LOST;
         (void)job_transition(j, JOB_EV_VANISHED, NULL); /* its state is checked below */
@@ -204,12 +204,7 @@ static bool make_pending(struct job *j)
         j->attempt->faulted = true; /* its end is unknown, so it is not charged */
         (void)job_transition(j, JOB_EV_REQUEUE, NULL); /* checked below too */
     }
-    if (j->state != JOB_PENDING || !commit_begin_write(d))
-        return false;
-    j->hold = JOB_HOLD_NONE;
-    eligibility_on_hold_change(j);
-    return store_set_hold(d->store, j->id, j->hold, NULL) == 0 &&
-           store_set_requeue(d->store, j->id, false, NULL) == 0;
+    return j->state == JOB_PENDING && job_set_hold(j, JOB_HOLD_NONE, NULL, NULL) == 0;
 }
 
 /* `limit_us` applies if the directory has no later limit. */
@@ -236,11 +231,11 @@ void recover_cancellation(struct job *j)
     struct jobdir_notice notice = { .job_cancelled = false };
     if (jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) == 0)
         (void)jobdir_read_stop(dir, &notice); /* usually there is none */
-    if (!notice.job_cancelled || j->cancel_requested)
+    if (!notice.job_cancelled || j->next_run == NEXT_RUN_NEVER)
         return;
     if (j->state == JOB_ENDING) /* the backup may have a rerun, which this withdraws */
         (void)job_cancel(j, STOP_CANCEL, "", NULL);
-    j->cancel_requested = true;
+    (void)job_set_next_run(j, NEXT_RUN_NEVER, NULL); /* a failed write reloads the state */
 }
 
 /* It may have succeeded, so it is not retried. Its GPU was cleaned up when it ended. */

@@ -98,9 +98,9 @@ static bool is_folded(const struct list *l, const struct job *j)
 
 static bool have_same_hold(const struct job *a, const struct job *b)
 {
-    if (a->hold && !a->why != !b->why) /* Only one of them has a cause, such as --max-failures. */
+    if (a->hold && !a->why != !b->why) /* Only one of them has a cause, such as a lost result. */
         return false;
-    return a->hold == b->hold && a->held_by_restore == b->held_by_restore;
+    return a->hold == b->hold;
 }
 
 static bool have_same_conditions(const struct job *a, const struct job *b)

@@ -10,6 +10,7 @@
 #include "daemon/attempts/gpu_faults.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/auto_sizing.h"
+#include "daemon/jobs/stop.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/store/recovery/damage.h"
 #include "daemon/queue/queue.h"
@@ -176,6 +177,7 @@ void handlers_view_live(struct daemon *d, const struct job *j, bool explain, str
     *v = (struct job_view){ .facts = j->facts,
                             .reason = stored_reason(j),
                             .attempt = j->attempts,
+                            .runs_again = job_expects_rerun(j),
                             .tasks = request_tasks(&j->request),
                             .start_wall_us = start_wall(a),
                             .enforced = -1 };

@@ -9,7 +9,6 @@
 #include "daemon/events/changes.h"
 #include "base/log.h"
 #include "daemon/jobs/dependencies.h"
-#include "daemon/jobs/unknown_result.h"
 #include "daemon/store/job_dependencies.h"
 
 static void waits_free(struct eligibility *w)
@@ -227,8 +226,6 @@ static void drop_slot(struct job *j)
 
 void eligibility_on_hold_change(struct job *j)
 {
-    if (!j->hold)
-        unknown_result_released(j);
     if (job_is_set_aside(j) && j->state == JOB_PENDING) /* an ending job still counts as running */
         drop_slot(j);
     hook_request_slot(j);

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "daemon/jobs/holds.h"
 #include "daemon/jobs/start_retries.h"
-#include "daemon/jobs/unknown_result.h"
 
 #define TERMS_REPORTED_MAX 4
 
@@ -74,14 +74,6 @@ static void add_verbatim(struct reason *r, const char *text)
     reason_add(r, &c);
 }
 
-static void add_hold(struct reason *r, const struct job *j)
-{
-    if (j->hold == JOB_HOLD_OPERATOR)
-        reason_add(r, &(struct reason_clause){ .code = REASON_HELD_OPERATOR });
-    else if (!unknown_result_reason(j, r))
-        reason_add(r, &(struct reason_clause){ .code = REASON_HELD_OWNER, .job = j->id });
-}
-
 static void add_throttle_or_begin(struct reason *r, const struct job *j)
 {
     struct reason_clause c = { .code = REASON_BEGINS, .from_wall_us = j->begin_wall_us };
@@ -105,7 +97,7 @@ bool eligibility_reason(const struct job *j, struct reason *ret)
     } else if (!j->blocked) {
         add_verbatim(ret, j->daemon->paused);
     } else if (j->hold) {
-        add_hold(ret, j);
+        job_hold_reason(j, ret);
     } else if (hook_lacks_slot(j)) {
         add_verbatim(ret, "waiting for earlier notification commands");
     } else if (j->awaits_peer || eligibility_awaits_common_dependency(j)) {

@@ -1,10 +1,11 @@
-/* --max-failures: decides when the pending jobs of a sweep are held. */
+/* --max-failures: holds the pending jobs of a sweep in which too many have failed. */
 #include "daemon/jobs/internal.h"
 
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "core/messages/markers.h"
+#include "daemon/jobs/holds.h"
+#include "daemon/jobs/job_log.h"
 
 static bool has_failed(const struct job *j)
 {
@@ -26,23 +27,6 @@ static bool is_due(const struct job *j, uint64_t failed)
     return j->max_failures && failed % j->max_failures == 0;
 }
 
-/* A stored reason that begins with the hold is shown until the release (unknown_result.h). */
-bool failure_limit_holds(const struct job *j, uint64_t failed, struct reason *ret)
-{
-    if (!is_due(j, failed))
-        return false;
-    uint64_t sweep = job_sweep_id(&j->facts);
-    struct reason_clause cause = { .code = REASON_VERBATIM };
-    auto_free char *text = text_fmt("%" PRIu64 " %s of its sweep failed " MARKER_FAILURE_LIMIT
-                                    "; divvy release --sweep %" PRIu64 " releases all",
-                                    failed, failed == 1 ? "job" : "jobs", sweep);
-    text_fit(cause.text, sizeof cause.text, text);
-    ret->count = 0;
-    reason_add(ret, &(struct reason_clause){ .code = REASON_HELD_OWNER, .job = j->id });
-    reason_add(ret, &cause);
-    return true;
-}
-
 /* The pending jobs' limit counts: `divvy change` does not reach those that run. */
 static bool sweep_has_limit(const struct daemon *d, uint64_t sweep)
 {
@@ -53,7 +37,8 @@ static bool sweep_has_limit(const struct daemon *d, uint64_t sweep)
     return false;
 }
 
-uint64_t failure_limit_count(const struct job *ended)
+/* If `ended` has failed in a sweep with --max-failures: that sweep's failures so far. Else 0. */
+static uint64_t count_failures(const struct job *ended)
 {
     struct daemon *d = ended->daemon;
     uint64_t sweep = job_sweep_id(&ended->facts);
@@ -65,4 +50,30 @@ uint64_t failure_limit_count(const struct job *ended)
     if (store_sweep_counts(d->store, &ended->facts, &counts, &e) < 0)
         log_line(LOG_ERROR, "cannot count the failures of sweep %" PRIu64 ": %s", sweep, e.text);
     return counts.failed;
+}
+
+void failure_limit_apply(const struct job *ended)
+{
+    uint64_t failed = count_failures(ended);
+    uint64_t sweep = job_sweep_id(&ended->facts);
+    size_t held = 0;
+    struct job *j;
+    if (!failed)
+        return;
+    struct err e = ERR_INIT;
+    /* The client of 0.6 recognizes this hold by the words in parentheses. */
+    auto_free char *cause = text_fmt("%" PRIu64 " %s of its sweep failed (--max-failures); "
+                                     "divvy release --sweep %" PRIu64 " releases all",
+                                     failed, failed == 1 ? "job" : "jobs", sweep);
+    for (size_t i = 0; (j = jobs_next(ended->daemon, &i));) {
+        if (job_sweep_id(&j->facts) != sweep || !is_due(j, failed))
+            continue;
+        if (job_set_hold(j, JOB_HOLD_MAX_FAILURES, cause, &e) < 0) {
+            log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+            return;
+        }
+        held++;
+    }
+    if (held)
+        job_log(ended, LOG_NOTE, "reached --max-failures; pending jobs that are held: %zu", held);
 }

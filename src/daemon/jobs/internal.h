@@ -151,9 +151,7 @@ bool corresponding_is_never(const struct job *j);
 
 /* ---- failure_limit.c ---- */
 
-/* If `ended` has failed in a sweep with --max-failures: that sweep's failures so far. Else 0. */
-uint64_t failure_limit_count(const struct job *ended);
-/* Is `j` to be held after that many failures? If so, fills in the reason. */
-bool failure_limit_holds(const struct job *j, uint64_t failed, struct reason *ret);
+/* Call in the transaction that records the end of a job. */
+void failure_limit_apply(const struct job *ended);
 
 #endif

@@ -127,6 +127,7 @@ struct job *jobs_add(struct daemon *d, const struct job_row *row)
                        .expected_wall_us = row->expected_wall_us,
                        .notify_flags = (uint8_t)row->notify_flags,
                        .verdict = row->verdict,
+                       .next_run = (uint8_t)row->next_run,
                        .attempts = row->last.attempt };
     j->user = intern(d, row->user);
     j->account = intern(d, row->account);
@@ -204,10 +205,8 @@ static int load_job(const struct job_row *row, void *arg)
     upgrade_default_time(d, &upgraded.facts);
     auto_sizing_upgrade(d, &upgraded.facts);
     struct job *j = jobs_add(d, &upgraded);
-    if (j->state == JOB_PENDING)
-        return 0;
-    load_attempt(j, &row->last);
-    j->attempt->requeue = j->attempt->requeue_requested = row->requeue;
+    if (j->state != JOB_PENDING)
+        load_attempt(j, &row->last);
     return 0;
 }
 
@@ -445,43 +444,28 @@ static void use_up_operators_choice(struct job *j)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
-static int hold_with_reason(struct job *j, const struct reason *why, struct err *e)
+int job_set_next_run(struct job *j, enum job_next_run next_run, struct err *e)
 {
     struct daemon *d = j->daemon;
-    int r = store_set_hold(d->store, j->id, JOB_HOLD_USER, e);
-    if (r >= 0)
-        r = job_write(j, JOB_PENDING, JOB_PENDING, why, clock_now(), e);
+    if (j->next_run == next_run || j->next_run == NEXT_RUN_NEVER)
+        return 0;
+    if (!commit_begin_write(d))
+        return commit_write_error(d, e);
+    int r = store_set_next_run(d->store, j->id, next_run, e);
     if (r < 0)
         return r;
-    j->hold = JOB_HOLD_USER;
-    eligibility_on_hold_change(j);
+    j->next_run = (uint8_t)next_run;
     api_job_changed(d->api, j->id);
     return 0;
 }
 
-/* Applies --max-failures in the transaction that records the failure. */
-static void hold_failing_sweep(const struct job *ended)
+/* The next attempt has a verdict of its own, and a requeue counts for one run. */
+static void reset_outcome(struct job *j)
 {
-    struct daemon *d = ended->daemon;
-    uint64_t failed = failure_limit_count(ended);
-    size_t held = 0;
-    struct job *j;
-    if (!failed)
-        return;
     struct err e = ERR_INIT;
-    struct reason why;
-    for (size_t i = 0; (j = jobs_next(d, &i));) {
-        if (job_sweep_id(&j->facts) != job_sweep_id(&ended->facts) ||
-            !failure_limit_holds(j, failed, &why))
-            continue;
-        if (hold_with_reason(j, &why, &e) < 0) {
-            log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
-            return;
-        }
-        held++;
-    }
-    if (held)
-        job_log(ended, LOG_NOTE, "reached --max-failures; pending jobs that are held: %zu", held);
+    j->verdict = JOB_PENDING; /* as stored */
+    if (job_set_next_run(j, NEXT_RUN_BY_EXIT, &e) < 0)
+        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
 /* Tells those who wait for the job, or keep records of it, about its new state. */
@@ -494,7 +478,7 @@ static void propagate_state(struct job *j)
     } else if (j->state == JOB_RUNNING || job_state_ended(j->state)) {
         eligibility_on_state_change(j);
         start_retries_on_state_change(j);
-        hold_failing_sweep(j);
+        failure_limit_apply(j);
     }
     if (j->state == JOB_RUNNING)
         start_estimates_on_start(j);
@@ -547,8 +531,8 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
         attempt_free(j);
     else if (job_state_ended(to) && j->attempt)
         attempt_retire(j);
-    if (to == JOB_PENDING) /* as stored; the next attempt has a verdict of its own */
-        j->verdict = JOB_PENDING;
+    if (to == JOB_PENDING)
+        reset_outcome(j);
     if (ev == JOB_EV_REQUEUE && !withdrawn)
         use_up_operators_choice(j);
     propagate_state(j);
@@ -558,13 +542,13 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
 
 bool job_may_retry(const struct job *j)
 {
-    return !j->cancel_requested && j->retried < j->retries &&
+    return j->next_run != NEXT_RUN_NEVER && j->retried < j->retries &&
            (j->verdict == JOB_FAILED || j->verdict == JOB_OOM || j->verdict == JOB_LOST);
 }
 
 void job_ready(struct job *j)
 {
-    if (j->held_by_restore)
+    if (j->hold)
         (void)job_unplace(j); /* a failed write reloads the state */
     else if (!job_begin_memory_wait(j))
         job_launch(j);

@@ -98,11 +98,10 @@ struct attempt {
     bool remove;  /* after the commit: remove the job directory */
     bool faulted; /* one of its GPUs failed: the time is not charged */
     struct attempt_fault fault;     /* last fault on one of its allocations */
-    bool requeue;                   /* requeue the job once its GPUs are released */
+    bool requeue;                   /* its exit has a cause that reruns it; see job_runs_again */
     bool later;                     /* with `requeue`: it never ran (start_retries.h) */
     uint64_t preempted_for;         /* the job that preempts it; 0: none */
     bool unlocked;                  /* any GPU clocks that it locked have been reset */
-    bool requeue_requested;         /* the requeue was requested, not an automatic retry */
     bool signals;                   /* its supervisor supports forwarding signals */
     bool reported_gpu_oom;          /* gpu_oom of its `exit` file */
     bool unit_requested;            /* a systemd StartUnit request is pending */
@@ -177,6 +176,7 @@ struct job {
     bool owner_named;           /* its request in the scheduler has an `owner` */
     bool todo;                  /* has deferred actions to run after the commit */
     uint8_t notify_flags;       /* bits of enum job_notify_flags */
+    uint8_t next_run;           /* enum job_next_run */
     enum job_state verdict;
     uint32_t attempts;       /* number of the latest attempt */
     uint32_t leftover;       /* after the commit: remove this attempt's directory; 0: none */
@@ -249,11 +249,13 @@ int job_write(struct job *j, enum job_state state, enum job_state verdict, const
               struct now now, struct err *e);
 /* Returns a preparing job with no open plan to its old queue position. False: the write failed. */
 bool job_unplace(struct job *j);
+/* Stores whether the job runs again after its attempt. Nothing replaces NEXT_RUN_NEVER. */
+int job_set_next_run(struct job *j, enum job_next_run next_run, struct err *e);
 /* True if the attempt's verdict is a failure, and --retries allows another attempt. */
 bool job_may_retry(const struct job *j);
 /*
  * Call once the job's GPUs and slices exist. It is launched after the commit, unless it was
- * preempted in the meantime or has to wait for borrowed memory (share_borrowing_state.h).
+ * held or preempted in the meantime or has to wait for borrowed memory (share_borrowing_state.h).
  */
 void job_ready(struct job *j);
 /* The same, once that wait is over. */

@@ -86,7 +86,6 @@ void start_retries_delay(struct job *j)
         all->next_retry_wall_us = r->at_wall_us;
     sched_set_doubtful(j->daemon->sched, j->id, true);
 
-    struct err e = ERR_INIT;
     struct reason why = { .count = 0 };
     struct reason_clause c = { .code = REASON_START_FAILED,
                                .from_wall_us = j->start_failed_wall_us };
@@ -96,8 +95,6 @@ void start_retries_delay(struct job *j)
     j->retry_delayed = true;
     if (!job_transition(j, JOB_EV_REQUEUE, &why))
         return;
-    if (store_set_requeue(j->daemon->store, j->id, false, &e) < 0)
-        job_log(j, LOG_ERROR, "%s", e.text);
     j->leftover = j->attempts;
     withdraw_attempt(j);
     job_defer_action(j);

@@ -11,7 +11,7 @@
  *
  *     start_retries_on_fault(j);
  *     …
- *     if (j->attempt->later && j->attempt->requeue)
+ *     if (j->attempt->later && job_runs_again(j))
  *         start_retries_delay(j);     // instead of JOB_EV_CLEARED
  */
 #ifndef DIVVY_DAEMON_JOBS_START_RETRIES_H

@@ -30,7 +30,7 @@ static struct stop_subject subject_of(const struct job *j)
     struct store *store = j->daemon->store;
     bool known = store_job_spec(store, j->id, &spec, NULL) == 0;
     (void)store_read_preempted(store, j->id, 0, &preempted, NULL); /* then none is excused */
-    return (struct stop_subject){ .cancelled = j->cancel_requested,
+    return (struct stop_subject){ .cancelled = j->next_run == NEXT_RUN_NEVER,
                                   .interactive = j->attached,
                                   .replica = job_is_replica(&j->facts),
                                   .no_requeue = !known || spec.no_requeue,
@@ -50,22 +50,29 @@ bool job_would_rerun(const struct job *j, const struct stop *s)
     return decide(j, s).reruns;
 }
 
-/* For a stop that has been committed, whose rerun the database records. */
-static int save_rerun(struct job *j, bool reruns, struct err *e)
+bool job_runs_again(const struct job *j)
 {
-    struct daemon *d = j->daemon;
-    if (!commit_begin_write(d))
-        return commit_write_error(d, e);
-    int r = store_set_requeue(d->store, j->id, reruns, e);
-    if (r == 0)
-        j->attempt->requeue = j->attempt->requeue_requested = reruns;
-    return r;
+    if (j->next_run == NEXT_RUN_NEVER)
+        return false;
+    return j->next_run != NEXT_RUN_BY_EXIT || j->attempt->requeue;
 }
 
-static void revise_rerun(struct job *j, bool reruns)
+bool job_expects_rerun(const struct job *j)
+{
+    if (j->state != JOB_ENDING || j->next_run == NEXT_RUN_NEVER)
+        return false;
+    if (job_runs_again(j) || job_may_retry(j))
+        return true;
+    if (auto_sizing_may_replace_share(j))
+        return j->verdict == JOB_OOM || j->attempt->reported_gpu_oom;
+    return auto_sizing_may_rerun(j) && j->verdict != JOB_COMPLETED;
+}
+
+/* Changes what divvyd has decided at a stop, but never what somebody has asked for. */
+static void revise_rerun(struct job *j, enum job_next_run next_run)
 {
     struct err e = ERR_INIT;
-    if (reruns != j->attempt->requeue_requested && save_rerun(j, reruns, &e) < 0)
+    if (j->next_run != NEXT_RUN_REQUESTED && job_set_next_run(j, next_run, &e) < 0)
         job_log(j, LOG_ERROR, "%s", e.text);
 }
 
@@ -73,7 +80,7 @@ bool job_rerun_after(struct job *j, const struct stop *s)
 {
     bool reruns = job_would_rerun(j, s);
     if (s->final) /* its cause can become known after the job was stopped for a rerun */
-        revise_rerun(j, false);
+        revise_rerun(j, NEXT_RUN_BY_EXIT);
     j->attempt->requeue = j->attempt->requeue || reruns;
     return reruns;
 }
@@ -140,7 +147,7 @@ static bool will_get_more_gpu_memory(const struct job *j)
 
 static bool announces_rerun(const struct job *j, enum stop_rule rule)
 {
-    if (j->attempt->requeue || job_may_retry(j))
+    if (job_runs_again(j) || job_may_retry(j))
         return true;
     return rule == STOP_GPU_SHARE && will_get_more_gpu_memory(j);
 }
@@ -194,7 +201,8 @@ int job_stop(struct job *j, const struct stop *s, const struct reason *why, stru
     struct stop_decision decision = decide(j, s);
     if (!decision.allowed)
         return err_set(e, -ECANCELED, "nobody needs job %s to stop", job_label(&j->facts).text);
-    int r = decision.reruns ? save_rerun(j, true, e) : 0;
+    enum job_next_run rerun = s->rule == STOP_REQUEUE ? NEXT_RUN_REQUESTED : NEXT_RUN_AFTER_STOP;
+    int r = decision.reruns ? job_set_next_run(j, rerun, e) : 0;
     if (r < 0)
         return r;
     j->verdict = stop_final_state(s->rule);
@@ -205,6 +213,15 @@ int job_stop(struct job *j, const struct stop *s, const struct reason *why, stru
     request_stop(j, s);
     log_stop(j);
     return 0;
+}
+
+/* It may be in a long grace period. That goes on if only its next run was cancelled. */
+static bool is_being_preempted(const struct job *j)
+{
+    if (j->state != JOB_ENDING || j->attempt->exit_seen_boot_us)
+        return false;
+    return j->verdict == JOB_PREEMPTED ||
+           stop_final_state(j->attempt->stopped_by.rule) == JOB_PREEMPTED;
 }
 
 static struct jobdir_notice notice_of_qos(const struct qos *q)
@@ -237,9 +254,9 @@ enum jobdir_stop job_stop_request(const struct job *j, struct jobdir_notice *ret
     job_why(j, &why);
     add_sentence(&sentence, j, j->attempt->stopped_by.rule, &why);
     *ret_notice = notice_of(j);
-    ret_notice->job_cancelled = j->cancel_requested;
+    ret_notice->job_cancelled = j->next_run == NEXT_RUN_NEVER;
     text_fit(ret_notice->note, sizeof ret_notice->note, sentence.buf);
-    if (j->verdict == JOB_PREEMPTED)
+    if (is_being_preempted(j))
         return JOBDIR_STOP_PREEMPT;
     return j->verdict == JOB_OOM ? JOBDIR_STOP_MEMORY : JOBDIR_STOP_CANCEL;
 }
@@ -268,9 +285,9 @@ void job_stop_settle(struct job *j, const struct job_exit *x)
     if (subject.ended_first && !decision.allowed) {
         job_log(j, LOG_NOTE, "it had ended before the stop reached it, and keeps its result");
         forget_preemption(j);
-        revise_rerun(j, false);
+        revise_rerun(j, NEXT_RUN_BY_EXIT);
     } else if (subject.never_ran && decision.reruns) {
-        revise_rerun(j, true);
+        revise_rerun(j, NEXT_RUN_AFTER_STOP);
     }
 }
 
@@ -309,9 +326,9 @@ void job_stop_restore(struct job *j)
 {
     struct reason why;
     job_why(j, &why);
-    j->attempt->stopped_by = stop_by_rule(rule_of(&why));
+    bool requeued = j->next_run == NEXT_RUN_REQUESTED; /* which ends a preemption's grace period */
+    j->attempt->stopped_by = stop_by_rule(requeued ? STOP_REQUEUE : rule_of(&why));
     j->attempt->stopped_by.for_job = why.count ? why.clauses[0].job : 0;
-    j->cancel_requested |= j->attempt->stopped_by.rule == STOP_CANCEL; /* 0.5 did not store it */
 }
 
 /* ---- commands ---- */
@@ -342,25 +359,31 @@ static int refuse_rerun(const struct job *j, struct err *e)
     return err_set(e, -EINVAL, "job %s was submitted with --no-requeue", job_label(&j->facts).text);
 }
 
-static bool returns_after_preemption(const struct job *j)
+static int requeue_ending(struct job *j, const struct stop *s, const char *who, struct err *e)
 {
-    return j->state == JOB_ENDING && j->verdict == JOB_PREEMPTED && j->attempt->requeue;
+    int r = job_set_next_run(j, NEXT_RUN_REQUESTED, e);
+    if (r < 0)
+        return r;
+    if (!is_being_preempted(j)) {
+        job_log(j, LOG_NOTE, "requeued by %s while it was ending", who);
+        return 0;
+    }
+    job_log(j, LOG_NOTE, "requeued by %s, which ends its grace period", who);
+    request_stop(j, s);
+    return 0;
 }
 
 int job_requeue(struct job *j, const char *who, struct err *e)
 {
     struct stop s = command_of(j, STOP_REQUEUE, who);
     struct reason why = { .count = 0 };
-    if (j->cancel_requested)
-        return err_set(e, -EBUSY, "job %s is ending; only running jobs can be requeued",
+    if (j->next_run == NEXT_RUN_NEVER)
+        return err_set(e, -EBUSY, "job %s is ending for good, because it was cancelled",
                        job_label(&j->facts).text);
     if (!job_would_rerun(j, &s))
         return refuse_rerun(j, e);
-    if (returns_after_preemption(j)) {
-        job_log(j, LOG_NOTE, "requeued by %s, which ends its grace period", who);
-        request_stop(j, &s);
-        return 0;
-    }
+    if (j->state == JOB_ENDING)
+        return requeue_ending(j, &s, who, e);
     if (!can_be_stopped(j))
         return err_set(e, -EBUSY, "job %s is %s; only running jobs can be requeued",
                        job_label(&j->facts).text, job_state_name(j->state));
@@ -389,46 +412,31 @@ static bool cancel_preparing(struct job *j, const struct reason *why)
     return true;
 }
 
-/* Cancels a job that is ending, and would run again. */
-static bool cancel_rerun(struct job *j, const struct stop *s, const struct reason *why)
+static bool mark_cancelled(struct job *j, const struct reason *why)
 {
     struct err e = ERR_INIT;
+    if (!commit_begin_write(j->daemon))
+        return false;
     j->verdict = JOB_CANCELLED;
-    if (save_rerun(j, false, &e) < 0 ||
-        job_write(j, JOB_ENDING, j->verdict, why, clock_now(), &e) < 0) {
+    if (job_write(j, JOB_ENDING, j->verdict, why, clock_now(), &e) < 0) {
         job_log(j, LOG_ERROR, "%s", e.text);
         return false;
     }
-    request_stop(j, s);
-    log_stop(j);
     return true;
 }
 
-/* The command may already have failed, for a cause that divvyd finds only later. */
-static bool forbid_reruns(struct job *j)
+/* A job that was ending anyway keeps its result, unless this ends its grace period. */
+static bool cancel_ending(struct job *j, const struct stop *s, const struct reason *why,
+                          bool loses_rerun)
 {
-    struct err e = ERR_INIT;
-    if (j->cancel_requested)
+    bool ends_grace = s->rule == STOP_CANCEL && is_being_preempted(j);
+    if (!loses_rerun && !ends_grace)
         return true;
-    if (!commit_begin_write(j->daemon))
+    if (!mark_cancelled(j, why))
         return false;
-    j->cancel_requested = true;
-    int r = store_set_why(j->daemon->store, &j->facts, j->why, &e);
-    if (r < 0)
-        job_log(j, LOG_ERROR, "%s", e.text);
-    return r >= 0;
-}
-
-/* Such a job ends as `cancelled`. Any other that is already ending keeps its result. */
-static bool expects_rerun(const struct job *j)
-{
-    if (j->cancel_requested)
-        return false;
-    if (j->attempt->requeue || job_may_retry(j))
-        return true;
-    if (auto_sizing_may_replace_share(j))
-        return j->verdict == JOB_OOM || j->attempt->reported_gpu_oom;
-    return auto_sizing_may_rerun(j) && j->verdict != JOB_COMPLETED;
+    request_stop(j, s);
+    log_stop(j);
+    return true;
 }
 
 bool job_cancel(struct job *j, enum stop_rule rule, const char *who, struct err *e)
@@ -442,25 +450,52 @@ bool job_cancel_for(struct job *j, const struct stop *stop, const char *who, con
 {
     struct stop s = *stop;
     struct reason why = { .count = 0 };
-    bool done = true;
+    bool loses_rerun = job_expects_rerun(j);
+    bool done;
     name_requester(&why, REASON_CANCELLED, who);
     text_fit(why.clauses[0].text, sizeof why.clauses[0].text, purpose);
+    if (j->state != JOB_PENDING && job_set_next_run(j, NEXT_RUN_NEVER, e) < 0)
+        return false;
     if (j->state == JOB_PENDING) {
         j->verdict = JOB_CANCELLED;
         done = job_transition(j, JOB_EV_DROP, &why);
     } else if (j->state == JOB_PREPARING) {
         done = cancel_preparing(j, &why);
-    } else if (can_be_stopped(j)) {
-        done = forbid_reruns(j) && job_stop(j, &s, &why, NULL) == 0;
-    } else if (j->state == JOB_ENDING && expects_rerun(j)) {
-        done = forbid_reruns(j) && cancel_rerun(j, &s, &why);
-    } else if (j->state == JOB_ENDING && !forbid_reruns(j)) {
-        done = false;
+    } else if (j->state == JOB_ENDING) {
+        done = cancel_ending(j, &s, &why, loses_rerun);
     } else {
-        err_set(e, -EALREADY, "job %s is already ending", job_label(&j->facts).text);
-        return false;
+        done = job_stop(j, &s, &why, NULL) == 0;
     }
     if (!done)
         commit_write_error(j->daemon, e);
     return done;
+}
+
+/* From these clauses, job_stop_restore knows that the grace period is still that of a preemption. */
+static void add_preemption(struct reason *why, const struct job *j)
+{
+    struct reason stop;
+    job_why(j, &stop);
+    for (size_t i = begins_with_action(&stop) ? 1 : 0; i < stop.count; i++)
+        reason_add(why, &stop.clauses[i]);
+}
+
+bool job_cancel_next_run(struct job *j, const char *who, struct err *e)
+{
+    struct reason why = { .count = 0 };
+    if (j->state != JOB_ENDING)
+        return job_cancel(j, STOP_CANCEL, who, e);
+    bool loses_rerun = job_expects_rerun(j);
+    if (job_set_next_run(j, NEXT_RUN_NEVER, e) < 0)
+        return false;
+    if (!loses_rerun)
+        return true;
+    name_requester(&why, REASON_CANCELLED, who);
+    if (is_being_preempted(j))
+        add_preemption(&why, j);
+    job_log(j, LOG_NOTE, "its next run was cancelled by %s", who);
+    if (mark_cancelled(j, &why))
+        return true;
+    commit_write_error(j->daemon, e);
+    return false;
 }

@@ -8,7 +8,8 @@
  *     struct stop s = stop_by_rule(STOP_IDLE);
  *     (void)job_stop(j, &s, &why, NULL);
  *
- * The outcome outranks the intention: job_stop_settle decides again once the exit is known.
+ * Whether the job runs again is stored as enum job_next_run. What somebody has asked for stands. What
+ * divvyd has decided, job_stop_settle decides again once the exit is known.
  */
 #ifndef DIVVY_DAEMON_JOBS_STOP_H
 #define DIVVY_DAEMON_JOBS_STOP_H
@@ -19,6 +20,10 @@
 
 struct job;
 
+/* Does the job return to the queue after its attempt, apart from --retries? */
+bool job_runs_again(const struct job *j);
+/* For a job in any state: is it ending, and likely to run again? Its exit may not be known yet. */
+bool job_expects_rerun(const struct job *j);
 /* Would the job run again after this stop? For warnings and reasons. */
 bool job_would_rerun(const struct job *j, const struct stop *s);
 
@@ -29,15 +34,21 @@ bool job_would_rerun(const struct job *j, const struct stop *s);
 int job_stop(struct job *j, const struct stop *s, const struct reason *why, struct err *e);
 
 /*
- * Ends a job in any live state, for good. `who` is shown as "cancelled by WHO". -EALREADY: the job
- * is ending and keeps its result, but it does not run again either.
+ * Ends a job in any live state, for good. `who` is shown as "cancelled by WHO". A job that was
+ * ending anyway keeps its result. False: a write has failed.
  */
 bool job_cancel(struct job *j, enum stop_rule rule, const char *who, struct err *e);
 /* The same, with the words that follow WHO, such as "to make room for service chat". */
 bool job_cancel_for(struct job *j, const struct stop *stop, const char *who, const char *purpose,
                     struct err *e);
 
-/* `divvy requeue`. For a preempted job that is to run again anyway, this ends its grace period. */
+/* As job_cancel, but a job that is ending gets no further signal, and keeps its grace period. */
+bool job_cancel_next_run(struct job *j, const char *who, struct err *e);
+
+/*
+ * `divvy requeue`, for a job that has started. If it is being preempted, this ends its grace period.
+ * -EBUSY: it has not started, or was cancelled. -EINVAL: it may not run twice.
+ */
 int job_requeue(struct job *j, const char *who, struct err *e);
 
 /* For an attempt that `s` has ended already: decides whether the job runs again, and returns that. */

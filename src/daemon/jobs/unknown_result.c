@@ -3,27 +3,22 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "daemon/jobs/holds.h"
 #include "daemon/jobs/internal.h"
 #include "daemon/store/job_dependencies.h"
 
 static void hold_job(struct job *j)
 {
     j->may_have_run = true;
-    if (!j->hold) {
-        j->hold = JOB_HOLD_USER;
-        j->held_by_restore = true;
-    }
     /* A failed write fails the commit of the restore. */
-    (void)store_set_hold(j->daemon->store, j->id, j->hold, NULL);
     (void)store_set_why(j->daemon->store, &j->facts, j->why, NULL);
-    if (job_awaits_memory(j))
-        (void)job_unplace(j);
+    if (!j->hold)
+        (void)job_set_hold(j, JOB_HOLD_RESTORE, NULL, NULL);
     if (j->state == JOB_STARTING) {
         j->verdict = JOB_LOST;
         j->attempt->faulted = true; /* so it is not charged */
         (void)(job_transition(j, JOB_EV_VANISHED, NULL) && job_transition(j, JOB_EV_REQUEUE, NULL));
     }
-    eligibility_on_hold_change(j);
 }
 
 void unknown_result_hold_jobs(struct daemon *d)
@@ -44,23 +39,12 @@ static bool needs_result(const struct depend *item, const struct job *lost)
     return item->index < 0 || item->index == lost->array_index;
 }
 
-static void explain(const struct job *j, const char *text, struct reason *ret)
-{
-    struct reason_clause cause = { .code = REASON_VERBATIM };
-    text_fit(cause.text, sizeof cause.text, text);
-    reason_add(ret, &(struct reason_clause){ .code = REASON_HELD_OWNER, .job = j->id });
-    reason_add(ret, &cause);
-}
-
 static int leave_to_owner(struct job *j, const struct job *lost, struct err *e)
 {
-    struct reason why = { .count = 0 };
-    auto_free char *text =
+    auto_free char *cause =
         text_fmt("it depends on the result of job %" PRIu64 ", which a restore has lost", lost->id);
-    explain(j, text, &why);
-    log_line(LOG_WARN, "job %" PRIu64 " of %s is held: %s", j->id, j->user, text);
-    j->held_by_restore = false;
-    return job_write(j, JOB_PENDING, JOB_PENDING, &why, clock_now(), e);
+    log_line(LOG_WARN, "job %" PRIu64 " of %s is held: %s", j->id, j->user, cause);
+    return j->hold == JOB_HOLD_OPERATOR ? 0 : job_set_hold(j, JOB_HOLD_USER, cause, e);
 }
 
 static int hold_submission(struct eligibility *w, const struct job *lost, struct err *e)
@@ -92,32 +76,4 @@ void unknown_result_hold_dependents(const struct job *lost)
     for (size_t i = 0; (w = map_next(&lost->daemon->jobs->waits, &i));)
         if (hold_submission(w, lost, &e) < 0)
             log_line(LOG_ERROR, "job %" PRIu64 ": %s", w->id, e.text);
-}
-
-bool unknown_result_reason(const struct job *j, struct reason *ret)
-{
-    if (j->held_by_restore)
-        explain(j, "a backup was restored, and the job may have run since it was made", ret);
-    if (j->held_by_restore || !j->why)
-        return j->held_by_restore;
-    struct reason stored = { .count = 0 };
-    job_why(j, &stored);
-    if (!stored.count || stored.clauses[0].code != REASON_HELD_OWNER)
-        return false;
-    *ret = stored;
-    return true;
-}
-
-void unknown_result_released(struct job *j)
-{
-    struct err e = ERR_INIT;
-    struct reason why = { .count = 0 };
-    if (!unknown_result_reason(j, &why) || !commit_begin_write(j->daemon))
-        return;
-    why.count = 0;
-    j->held_by_restore = false;
-    if (store_set_why(j->daemon->store, &j->facts, j->why, &e) < 0 ||
-        (j->state == JOB_PENDING &&
-         job_write(j, JOB_PENDING, JOB_PENDING, &why, clock_now(), &e) < 0))
-        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }

@@ -8,19 +8,12 @@
 #ifndef DIVVY_DAEMON_JOBS_UNKNOWN_RESULT_H
 #define DIVVY_DAEMON_JOBS_UNKNOWN_RESULT_H
 
-#include <stdbool.h>
-
 struct daemon;
 struct job;
-struct reason;
 
 /* Call in a transaction, once the attempts that have a job directory are watched. */
 void unknown_result_hold_jobs(struct daemon *d);
 /* Call in a transaction, before the end of `lost` is recorded. */
 void unknown_result_hold_dependents(const struct job *lost);
-/* Was the job held in this way? If so, fills in the reason. */
-bool unknown_result_reason(const struct job *j, struct reason *ret);
-/* Call when a job is released, or is held on request. */
-void unknown_result_released(struct job *j);
 
 #endif

@@ -108,8 +108,7 @@ void owner_hook_spec(const struct owner_hook *h, const struct job_spec *told, st
         .output = output_of(&h->job, &task),
         .append = true,
         .notify_only = true,
-        .hold = h->job.held_by_restore ? JOB_HOLD_USER : JOB_HOLD_NONE,
-        .held_by_restore = h->job.held_by_restore,
+        .hold = h->job.hold == JOB_HOLD_RESTORE ? JOB_HOLD_RESTORE : JOB_HOLD_NONE,
         .warns_in_time = h->kind == NOTIFICATION_TIME_WARNING,
     };
     job_params_add_env(&ret->argv, h->of_sweep ? NULL : values);

@@ -92,7 +92,7 @@ int job_slices_resume(struct daemon *d, struct err *e)
         if (r == 0 && d->event)
             log_line(LOG_WARN, "job %" PRIu64 " has no open plan", j->id);
         j->attempt->reconfig.cancelled =
-            j->attempt->reconfig.cancelled || j->verdict == JOB_CANCELLED;
+            j->attempt->reconfig.cancelled || j->next_run == NEXT_RUN_NEVER;
     }
     return 0;
 }

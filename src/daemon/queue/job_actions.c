@@ -8,10 +8,10 @@
 #include "base/location/id_prefix.h"
 #include "base/log.h"
 #include "daemon/jobs/changed_by.h"
+#include "daemon/jobs/holds.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/readmission.h"
 #include "daemon/jobs/stop.h"
-#include "daemon/jobs/unknown_result.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/users/users.h"
 #include "daemon/queue/queue.h"
@@ -27,51 +27,25 @@ struct action {
     enum job_action what;
     const struct job_signal *signal; /* with JOB_ACTION_SIGNAL */
     const struct job *affected;      /* one of the jobs, unless they were cancelled */
+    bool next_run_only;              /* with JOB_ACTION_CANCEL: see job_cancel_next_run */
     size_t done, failed;
+    size_t started;   /* how many of those that were held have no further run before them */
     struct err first; /* first failure */
     bool mixed;       /* a later failure has another code */
 };
 
-static int no_write(const struct daemon *d, struct err *e)
-{
-    return commit_write_error(d, e);
-}
-
-static int set_hold(struct job *j, enum job_hold hold, struct err *e)
-{
-    struct daemon *d = j->daemon;
-    if (!commit_begin_write(d))
-        return no_write(d, e);
-    int r = store_set_hold(d->store, j->id, hold, e);
-    if (r < 0)
-        return r;
-    j->hold = hold;
-    eligibility_on_hold_change(j);
-    api_job_changed(d->api, j->id);
-    return 0;
-}
-
+/* It replaces an automatic hold, which a rerun or --after-restore would release. */
 static int hold(struct job *j, const struct api_caller *who, struct err *e)
 {
-    bool as_owner = who->uid == j->uid;
-    bool returns = j->state == JOB_ENDING && j->attempt->requeue; /* held once it is requeued */
-    if (job_awaits_memory(j) && !job_unplace(j))
-        return no_write(j->daemon, e);
-    bool cannot_requeue = j->state == JOB_PREPARING || j->state == JOB_ENDING || j->attached;
-    if (!returns && j->state != JOB_PENDING && cannot_requeue)
-        return err_set(e, -EBUSY, "job %s is already %s and cannot be held",
-                       job_label(&j->facts).text, job_state_name(j->state));
-    if (!returns && j->state != JOB_PENDING)
-        return err_set(e, -EBUSY,
-                       "job %s is already %s and cannot be held; divvy requeue %s%s stops it and "
-                       "puts it back into the queue",
-                       job_label(&j->facts).text, job_state_name(j->state), id_prefix(""),
-                       job_label(&j->facts).text);
-    if (j->held_by_restore)
-        unknown_result_released(j);
-    if (j->hold == JOB_HOLD_OPERATOR || (j->hold && as_owner))
+    enum job_hold asked = who->uid == j->uid ? JOB_HOLD_USER : JOB_HOLD_OPERATOR;
+    if (j->hold == asked || j->hold == JOB_HOLD_OPERATOR)
         return 0;
-    return set_hold(j, as_owner ? JOB_HOLD_USER : JOB_HOLD_OPERATOR, e);
+    return job_set_hold(j, asked, NULL, e);
+}
+
+static bool has_started(const struct job *j)
+{
+    return j->state != JOB_PENDING && j->state != JOB_PREPARING;
 }
 
 static int release(struct job *j, const struct api_caller *who, struct err *e)
@@ -83,7 +57,7 @@ static int release(struct job *j, const struct api_caller *who, struct err *e)
         return err_set(e, -EPERM, "job %s is held by an operator; only operators can release it",
                        job_label(&j->facts).text);
     readmission_request(j);
-    int r = set_hold(j, JOB_HOLD_NONE, e);
+    int r = job_set_hold(j, JOB_HOLD_NONE, NULL, e);
     if (r == 0 && failed_to_start)
         start_retries_release(j);
     return r;
@@ -106,6 +80,14 @@ static int send_signal(const struct job *j, const struct job_signal *s, struct e
     return r < 0 ? r : jobdir_write_signal(dir, s, e);
 }
 
+static int cancel(const struct action *a, struct job *j, struct err *e)
+{
+    const char *who = user_name(a->daemon, a->who->uid);
+    bool done =
+        a->next_run_only ? job_cancel_next_run(j, who, e) : job_cancel(j, STOP_CANCEL, who, e);
+    return done ? 0 : e->code;
+}
+
 static int act_on(struct action *a, struct job *j, struct err *e)
 {
     bool allowed = a->what == JOB_ACTION_CANCEL || a->what == JOB_ACTION_SIGNAL;
@@ -113,15 +95,16 @@ static int act_on(struct action *a, struct job *j, struct err *e)
         return e->code;
     switch (a->what) {
     case JOB_ACTION_CANCEL:
-        return job_cancel(j, STOP_CANCEL, user_name(a->daemon, a->who->uid), e) ? 0 : e->code;
+        return cancel(a, j, e);
     case JOB_ACTION_HOLD:
+        a->started += has_started(j) && !job_expects_rerun(j);
         return hold(j, a->who, e);
     case JOB_ACTION_RELEASE:
         return release(j, a->who, e);
     case JOB_ACTION_SIGNAL:
         return send_signal(j, a->signal, e);
     case JOB_ACTION_REQUEUE_HOLD: {
-        int r = j->state == JOB_PENDING ? 0 : job_requeue(j, user_name(a->daemon, a->who->uid), e);
+        int r = has_started(j) ? job_requeue(j, user_name(a->daemon, a->who->uid), e) : 0;
         return r < 0 ? r : hold(j, a->who, e);
     }
     case JOB_ACTION_REQUEUE:
@@ -220,7 +203,24 @@ static int act_on_item(struct action *a, uint64_t id, const char *indices)
     return r < 0 || (a->failed && !a->done) ? a->first.code : 0;
 }
 
-/* Describes a partial failure, or returns NULL. The caller frees it. */
+static char *note_of_started(const struct action *a)
+{
+    const struct job *j = a->affected;
+    if (a->done > 1)
+        return text_fmt(
+            "%zu of %zu tasks had started; they are held only if they return to the queue",
+            a->started, a->done);
+    struct text t = TEXT_INIT;
+    text_addf(&t, "job %s has started, so it is held only if it returns to the queue",
+              job_label(&j->facts).text);
+    struct stop requeue = stop_by_rule(STOP_REQUEUE);
+    if (j->state != JOB_ENDING && job_would_rerun(j, &requeue))
+        text_addf(&t, "; divvy requeue %s%s stops it and puts it back", id_prefix(""),
+                  job_label(&j->facts).text);
+    return text_take(&t);
+}
+
+/* Describes a partial failure or a hold that comes late, or returns NULL. The caller frees it. */
 static char *note_of(const struct action *a)
 {
     static const char *const verbs[] = {
@@ -229,11 +229,9 @@ static char *note_of(const struct action *a)
         [JOB_ACTION_REQUEUE_HOLD] = "held", [JOB_ACTION_SIGNAL] = "sent the signal to",
     };
     if (!a->failed)
-        return NULL;
+        return a->started ? note_of_started(a) : NULL;
     auto_free char *count =
         text_fmt("%s %zu of %zu tasks", verbs[a->what], a->done, a->done + a->failed);
-    if (!a->mixed && a->what == JOB_ACTION_HOLD && a->first.code == -EBUSY)
-        return text_fmt("%s; tasks that have started keep running", count);
     if (!a->mixed && a->what == JOB_ACTION_RELEASE && a->first.code == -EALREADY)
         return text_fmt("%s; no others were held", count);
     return text_fmt("%s; %s%s", count, a->failed > 1 ? "the first error: " : "", a->first.text);
@@ -332,9 +330,11 @@ static int cancel_jobs(struct daemon *d, struct route_call *c, struct err *e)
     json_t *notes = json_array();
     size_t jobs = 0;
     for (size_t i = 0; i < count; i++) {
-        struct action a = {
-            .daemon = d, .who = c->who, .what = JOB_ACTION_CANCEL, .first = ERR_INIT
-        };
+        struct action a = { .daemon = d,
+                            .who = c->who,
+                            .what = JOB_ACTION_CANCEL,
+                            .next_run_only = items[i].next_run_only,
+                            .first = ERR_INIT };
         if (act_on_item(&a, items[i].id, items[i].indices) < 0) {
             add_failure(failed, items[i].id, &a.first);
             continue;

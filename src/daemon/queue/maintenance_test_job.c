@@ -10,6 +10,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/reconfig/blockers.h"
 #include "daemon/daemon.h"
+#include "daemon/jobs/holds.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/maintenance/maintenance.h"
 #include "core/plan/place.h"
@@ -60,11 +61,9 @@ static int start(struct daemon *d, struct job *j, const struct maintenance_reque
     if (blockers_check_plan(d, &s.plan))
         r = err_set(e, -EBUSY, "another program has gpu%u open", s.plan.steps[0].ordinal);
     if (r == 0)
-        r = store_set_hold(d->store, j->id, JOB_HOLD_NONE, e);
+        r = job_set_hold(j, JOB_HOLD_NONE, NULL, e);
     if (r == 0) {
-        j->hold = JOB_HOLD_NONE;
         j->gpu_test = text_same(j->name, "verify");
-        eligibility_on_hold_change(j);
         if (!jobs_start(d, &s))
             r = commit_write_error(d, e);
     }

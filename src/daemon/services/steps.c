@@ -122,7 +122,7 @@ static void cancel(struct service *s, const struct replica *r, enum replica_caus
         attempt_note(j, note);
     struct stop stop = stop_by_rule(STOP_SERVICE);
     stop.for_job = describe_purpose(s, r, cause ? cause : r->cause, &purpose);
-    if (!job_cancel_for(j, &stop, "its service", purpose.buf, &e) && e.code != -EALREADY)
+    if (!job_cancel_for(j, &stop, "its service", purpose.buf, &e))
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 

@@ -63,7 +63,7 @@ char *job_rows_attrs(const struct job_attrs *f, json_t *why)
     "j.mem_bytes, j.cpu_milli, j.state, "                                                          \
     "j.verdict,"                                                                                   \
     " j.reason, j.submit_wall_us, j.begin_wall_us, j.deadline_wall_us, j.ended_wall_us, j.hold,"   \
-    " j.attached, j.expected_wall_us, j.requeue, j.tells, j.array_id, j.array_index,"              \
+    " j.attached, j.expected_wall_us, j.requeue, j.tells, j.array_id, j.array_index,"             \
     " j.batch_id, j.copy_of, j.rerun_id, j.facts,"                                                 \
     " (SELECT total(x.charge_ppm_us) FROM attempts x WHERE x.job_id = j.id)"
 #define JOBS_WITH_LAST_ATTEMPT                                                                     \
@@ -174,7 +174,10 @@ static int read_job(struct query *q, struct job_row *j, struct err *e)
         return job_rows_unreadable(-EILSEQ, j->id, e);
     j->attached = query_int(q) != 0;
     j->expected_wall_us = query_int(q);
-    j->requeue = query_int(q) != 0;
+    uint64_t next_run = query_u64(q);
+    if (next_run > NEXT_RUN_NEVER)
+        return job_rows_unreadable(-EILSEQ, j->id, e);
+    j->next_run = (enum job_next_run)next_run;
     j->notify_flags = (int)query_int(q);
     j->array_id = query_u64(q);
     j->array_index = (uint32_t)query_int(q);

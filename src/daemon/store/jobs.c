@@ -161,11 +161,11 @@ int store_set_hold(struct store *s, uint64_t id, enum job_hold hold, struct err 
     return query_write_one(&q, e, "such job");
 }
 
-int store_set_requeue(struct store *s, uint64_t id, bool requeue, struct err *e)
+int store_set_next_run(struct store *s, uint64_t id, enum job_next_run next_run, struct err *e)
 {
     AUTO(query) struct query q = { 0 };
     query_open(&q, s, "UPDATE jobs SET requeue = ? WHERE id = ?");
-    query_bind_int(&q, requeue);
+    query_bind_int(&q, next_run);
     query_bind_u64(&q, id);
     return query_write_one(&q, e, "such job");
 }

@@ -73,9 +73,9 @@ struct job_row {
     int64_t ended_wall_us;    /* 0: not ended */
     int64_t expected_wall_us; /* the announced start estimate; 0: none */
     int notify_flags;         /* bits of enum job_notify_flags */
-    bool requeue;             /* an ENDING job is to be requeued */
-    uint64_t charged_ppm_us;  /* total charge of its finished attempts */
-    struct attempt_row last;  /* the latest attempt; last.attempt 0: there was none */
+    enum job_next_run next_run;
+    uint64_t charged_ppm_us; /* total charge of its finished attempts */
+    struct attempt_row last; /* the latest attempt; last.attempt 0: there was none */
 };
 
 typedef int (*store_job_fn)(const struct job_row *row, void *arg);
@@ -98,8 +98,7 @@ int store_reserve_job_ids(struct store *s, uint64_t id, struct err *e);
 int store_set_state(struct store *s, uint64_t id, enum job_state state, enum job_state verdict,
                     const char *reason, struct now now, struct err *e);
 int store_set_hold(struct store *s, uint64_t id, enum job_hold hold, struct err *e);
-/* Sets whether the job is requeued when its attempt ends. */
-int store_set_requeue(struct store *s, uint64_t id, bool requeue, struct err *e);
+int store_set_next_run(struct store *s, uint64_t id, enum job_next_run next_run, struct err *e);
 /* Stores the structured reason of job f->id (from reason_to_json, or NULL). -ENOENT. */
 int store_set_why(struct store *s, const struct job_attrs *f, json_t *why, struct err *e);
 

@@ -168,7 +168,8 @@ def test_a_directory_that_is_away_costs_nobody_his_job(pam, box, session):
     (divvy.root / "etc/pam.d/divvy").write_text(AWAY)
     divvy.start()
     assert "timed out" not in waits(divvy, job)  # a restart has tried it again
-    harness.until(lambda: not divvy.run("hold", job, check=False).returncode, "it is held between two tries")
+    divvy.run("hold", job)
+    divvy.wait_state(job, "pending")
     (divvy.root / "etc/pam.d/divvy").write_text(THERE)
     assert divvy.wait(int(divvy.run("submit", "--gpus", "2", "--output", "/dev/null", "--", "true", user=1).stdout))["state"] == "completed"
     assert divvy.show(job)["state"] == "pending"

@@ -193,3 +193,17 @@ def test_the_report_covers_the_whole_sweep_after_a_restart_and_after_a_later_rer
     (box.folder / "second").touch()
     divvy.submit("--again", 1, *RESUME)
     assert reports(2) == ["1 0/4"]
+
+
+@pytest.mark.parametrize("held, left", [(["--sweep", "1"], [2, 3]), (["1_2"], [3])])
+def test_a_rerun_does_not_undo_the_owners_hold(divvy, held, left):
+    divvy.submit("--array", "0-2%1", "--max-failures", 1, "--", "printenv", "FIXED")
+    divvy.wait(1)
+    assert divvy.show(3)["held_by_max_failures"]
+    divvy.run("hold", *held)
+    divvy.kill()
+    divvy.start()
+    rerun = divvy.submit("--again", 1, *RESUME, "--env", "FIXED=yes")
+    assert divvy.wait(rerun)["state"] == "completed"
+    assert [job["id"] for job in divvy.json("queue")["jobs"] if job["hold"]] == left
+    assert "max-failures" not in divvy.show(3)["reason"]

@@ -69,7 +69,7 @@ def test_while_divvyd_waits_for_the_driver(box, cause, restart):
     box.machine.sim("fault", "gpu0", "hang")
     (box.folder / "go").touch()
     until(lambda: divvy.show(job)["state"] != "running", "divvyd has seen the exit")
-    divvy.run("cancel", job, check=False)  # it may answer that the job is already ending
+    divvy.run("cancel", job)
     if restart:
         divvy.kill()
     box.machine.sim("fault", "gpu0", "none")

@@ -48,12 +48,12 @@ def test_a_held_job_waits_until_it_is_released(divvy):
     assert "ended already" in refused(divvy, "release", job)
 
 
-def test_a_waiting_job_can_be_held_and_a_running_one_not(divvy, out):
+def test_a_hold_keeps_a_waiting_job_back_and_lets_a_running_one_finish(divvy, out):
     first = divvy.submit("--gpus", "2", "--", *gated(out))
     divvy.wait_state(first, "running")
     second = divvy.submit("--gpus", "2", "--", "true")
     divvy.run("hold", second)
-    assert "is already running and cannot be held" in refused(divvy, "hold", first)
+    assert "held only if it returns to the queue" in divvy.run("hold", first).stderr
     (out / "go").touch()
     assert divvy.wait(first)["state"] == "completed"
     assert divvy.show(second)["state"] == "pending"
@@ -319,8 +319,9 @@ def test_a_waiting_array_is_shown_in_one_line_and_cancelled_in_parts(divvy, out)
     assert len(divvy.json("queue")["jobs"]) == 100
     divvy.run("cancel", f"{job}_7", f"{job}_[90-99]")
     assert f"{job}_[4-6,8-89%4]" in divvy.run("queue").stdout
-    assert "held 85 of 89 tasks; tasks that have started keep running" in divvy.run("hold", job).stderr
-    assert f"held 3 of 5 tasks; the first error: job {job}_3 is already" in divvy.run("hold", f"{job}_[3-7]").stderr
+    assert "4 of 89 tasks had started; they are held only if" in divvy.run("hold", job).stderr
+    assert f"held 4 of 5 tasks; job {job}_7 has ended" in divvy.run("hold", f"{job}_[3-7]").stderr
+    assert divvy.run("release", f"{job}_[0-3]").stderr == ""
     assert "released 85 of 89 tasks; no others were held" in divvy.run("release", job).stderr
     divvy.run("hold", f"{job}_4")
     divvy.kill()

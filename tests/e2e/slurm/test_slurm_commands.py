@@ -293,8 +293,8 @@ def test_a_job_is_put_back_and_held(slurm, divvy):
     assert slurm(f"squeue -h -j {job} -o '%r %l'").stdout == "JobHeldUser 9:00\n"
     slurm("scontrol release JobName=train")
     divvy.wait_state(job, "running")
-    said = slurm(f"scontrol hold {job}", 1).stderr
-    assert said.count("job 1 ") == 1, said
+    slurm(f"scontrol hold {job}")
+    assert slurm(f"squeue -h -j {job} -o %T").stdout == "RUNNING\n"
     tasks = submitted(slurm, f"-J many -d afterok:{job} --array=1-3 --wrap true")
     slurm("scontrol hold jobname=many")
     assert slurm(f"squeue -h -j {tasks} -o %r").stdout == "JobHeldUser\n"

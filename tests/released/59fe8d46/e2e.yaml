@@ -15,3 +15,11 @@
   cause: divvy doctor said "nothing found" below a warning.
   replace:
     - [test_doctor, 'assert "nothing found" in done.stdout and str(file)', 'assert "nothing else found" in done.stdout and str(file)']
+
+- class: added
+  cause: A job that has started can be held. The hold applies if the job returns to the queue.
+  replace:
+    - [test_order, '"is already running and cannot be held" in refused(divvy, "hold", first)', 'divvy.run("hold", first)']
+    - [test_order, '"held 85 of 89 tasks; tasks that have started keep running" in divvy.run("hold", job).stderr', 'divvy.run("hold", f"{job}_[4-89]")']
+    - [test_order, 'f"held 3 of 5 tasks; the first error: job {job}_3 is already" in divvy.run("hold", f"{job}_[3-7]").stderr', 'divvy.run("hold", f"{job}_[4-7]")']
+    - [test_slurm_commands, 'said = slurm(f"scontrol hold {job}", 1).stderr', 'said = slurm(f"scontrol hold {job}").stderr + "job 1 "']

@@ -67,14 +67,13 @@ static void parse_options(struct session *s, int argc, char **argv, struct cance
         subcommand_reject_args("--state selects jobs that have already ended");
 }
 
-static void add_found(struct job_ids *jobs, const struct job_view *v)
+static void add_found(struct job_ids *jobs, const struct job_view *v, enum filter_match match)
 {
-    job_ids_add(jobs, v->id);
+    job_ids_add(jobs, v->array_id ? v->array_id : v->id);
+    struct job_id_arg *item = &jobs->items[jobs->count - 1];
+    item->next_run_only = match == FILTER_MATCHES_NEXT_RUN;
     if (v->array_id) /* the ID of the first task would select the whole array */
-        jobs->items[jobs->count - 1] =
-            (struct job_id_arg){ .id = v->array_id,
-                                 .indices = v->indices ? text_dup(v->indices)
-                                                       : text_fmt("%u", v->array_index) };
+        item->indices = v->indices ? text_dup(v->indices) : text_fmt("%u", v->array_index);
 }
 
 /*
@@ -88,17 +87,19 @@ static int find_jobs(const struct session *s, struct client *c, struct cancel_ca
     struct err e = ERR_INIT;
     int more = 1;
     filter_to_job_filter(&call->filter, &filter);
+    filter.states = filter_states_to_list(filter.states);
     filter.fold = true;
     while (more > 0) {
         struct job_list page = { .jobs = NULL };
         more = client_jobs(c, &filter, &page, &e);
         for (const struct job_view *v = page.jobs; v && v < page.jobs + page.count; v++) {
-            if (call->name && !text_same(v->name, call->name))
+            enum filter_match match = filter_match_state(call->filter.states, v);
+            if (match == FILTER_MATCHES_NOT || (call->name && !text_same(v->name, call->name)))
                 continue;
             if (job_is_replica(&v->facts))
                 call->skipped_services = true;
             else
-                add_found(v->state == JOB_PENDING ? &call->jobs : &others, v);
+                add_found(v->state == JOB_PENDING ? &call->jobs : &others, v, match);
         }
         job_list_done(&page);
     }
@@ -108,7 +109,8 @@ static int find_jobs(const struct session *s, struct client *c, struct cancel_ca
     }
     for (size_t i = 0; i < others.count; i++) {
         job_ids_add(&call->jobs, others.items[i].id);
-        call->jobs.items[call->jobs.count - 1].indices = take_ptr(others.items[i].indices);
+        call->jobs.items[call->jobs.count - 1] = others.items[i];
+        others.items[i].indices = NULL;
     }
     return call->jobs.count ? STATUS_OK : subcommand_check_names(s, c, filter.user, filter.account);
 }
@@ -135,6 +137,8 @@ static json_t *body_of(const struct job_id_arg *items, size_t count)
         json_put_u64(j, "id", items[i].id);
         if (items[i].indices)
             json_put_text(j, "indices", items[i].indices);
+        if (items[i].next_run_only)
+            json_put_bool(j, "next_run_only", true);
         json_add(jobs, j);
     }
     json_t *body = json_object();

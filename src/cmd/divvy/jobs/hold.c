@@ -3,7 +3,8 @@
 
 static const char hold_doc[] =
     "Prevents waiting jobs from starting until they are released.\vThey keep their position in the "
-    "queue. When an operator holds another user's job, only operators can release it. Write array "
+    "queue. A job that has started keeps running, and is held if it returns to the queue. "
+    "When an operator holds another user's job, only operators can release it. Write array "
     "tasks as 41_7 or 41_[3-9]; 41 means the whole array.";
 
 static const char release_doc[] =

@@ -15,7 +15,6 @@
 #include "cmd/divvy/sweep/note_groups.h"
 #include "cmd/divvy/sweep/task_result.h"
 #include "core/job/job_array.h"
-#include "core/messages/markers.h"
 
 #define POLL_MAX_US (15 * CLOCK_SECOND) /* how soon a job that cannot start is reported */
 #define FAILURES_NAMED 10 /* after that many, only the first job with each new error is named */
@@ -87,10 +86,12 @@ static void note_failed_start(const struct job_view *v, const char *cause, struc
                     job_label(&v->facts).text, printable);
 }
 
-/* From the marker on, the reason is the same for all tasks of a sweep. */
+/* In `reported`, this and the sweep's ID stand for a hold by --max-failures. */
+#define REPORTED_HOLD "held sweep "
+
 static void note_failure_hold(struct client *c, const struct job_view *v, struct text *reported)
 {
-    const char *cause = strstr(v->reason, MARKER_FAILURE_LIMIT);
+    auto_free char *cause = text_fmt(REPORTED_HOLD "%" PRIu64, job_sweep_id(&v->facts));
     if (text_same(cause, reported->buf))
         return;
     text_clear(reported);
@@ -164,7 +165,7 @@ static int watch(struct client *c, uint64_t id, int64_t end_us, struct text *rep
             continue;
         if (r < 0)
             return r;
-        if (ret->start_wall_us && text_starts(reported->buf, MARKER_FAILURE_LIMIT) && step_us)
+        if (ret->start_wall_us && text_starts(reported->buf, REPORTED_HOLD) && step_us)
             text_clear(reported); /* The sweep has resumed, and may be held again. */
         report_failed_start(c, ret, reported);
         if (last || job_state_ended(ret->state))

@@ -14,6 +14,7 @@
     " NULL)"
 /* The entries of "env" in a spec were "freeze=PATH" and "no_mig=1". */
 #define HIDDEN_ENTRY(prefix) " FROM json_each(spec, '$.env') WHERE value GLOB '" prefix "*'"
+#define LAST_REASON_CODE "iif(json_valid(facts), json_extract(facts, '$.why[#-1].code'), NULL)"
 #define NOTE_KEYS " key >= 'job_notes.' AND key < 'job_notes/'"
 
 /* clang-format off */
@@ -70,7 +71,21 @@ const char migration_5[] =
     " SELECT id, json_extract(value, '$.attempt'), json_extract(value, '$.notes')"
     " FROM meta CROSS JOIN jobs ON id = CAST(substr(key, length('job_notes.') + 1) AS INTEGER)"
     " WHERE" NOTE_KEYS " AND " TYPE_AT("value", "$.notes") " = 'array';"
-    "DELETE FROM meta WHERE" NOTE_KEYS ";";
+    "DELETE FROM meta WHERE" NOTE_KEYS ";"
+
+    /* Who holds a job. Both automatic holds were the owner's, with a fact or a sentence. */
+    "UPDATE jobs SET hold = 'max_failures' WHERE ended_wall_us IS NULL AND hold = 'user'"
+    " AND state = 'pending' AND instr(reason, 'of its sweep failed (--max-failures)');"
+    "UPDATE jobs SET hold = 'restore' WHERE ended_wall_us IS NULL AND hold = 'user'"
+    " AND " TYPE_AT("facts", "$.held_by_restore") " = 'true';"
+
+    /* `requeue` is now an enum job_next_run. Before 0.6, a cancellation had no fact of its own. */
+    "UPDATE jobs SET requeue = 2 WHERE ended_wall_us IS NULL AND requeue = 1"
+    " AND " LAST_REASON_CODE " = 'requeued';"
+    "UPDATE jobs SET requeue = 3 WHERE ended_wall_us IS NULL"
+    " AND (" TYPE_AT("facts", "$.cancel_requested") " = 'true'"
+    " OR state = 'preparing' AND verdict = 'cancelled'"
+    " OR state = 'ending' AND " LAST_REASON_CODE " = 'cancelled');";
 /* clang-format on */
 
 /* Changes only one item, because the job may also have a real afterok on the same array. */

@@ -316,12 +316,12 @@ static void cancelling_overrides_a_requeue(void **state)
     assert_int_equal(j->state, JOB_ENDING);
     assert_true(j->attempt->stop);
     restart();
-    assert_true(job(id)->attempt->requeue);
+    assert_true(job_runs_again(job(id)));
     assert_true(job_cancel(job(id), STOP_CANCEL, "alice", &err));
-    assert_false(job_cancel(job(id), STOP_CANCEL, "alice", &err));
-    assert_int_equal(err.code, -EALREADY);
+    assert_true(job_cancel(job(id), STOP_CANCEL, "carol", &err));
+    assert_int_equal(job_requeue(job(id), "carol", &err), -EBUSY);
     restart();
-    assert_false(job(id)->attempt->requeue);
+    assert_false(job_runs_again(job(id)));
     assert_true(job_transition(job(id), JOB_EV_CLEARED, NULL));
     assert_int_equal(job(id)->state, JOB_CANCELLED);
     assert_string_equal(job(id)->reason, "cancelled by alice");

@@ -421,7 +421,8 @@ static void what_an_operator_holds_its_owner_cannot_release(void **state)
     assert_int_equal(act(CAROL, true, JOB_ACTION_RELEASE), 0);
     jobs_schedule(&d);
     assert_int_equal(state_of(1), JOB_STARTING);
-    assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), -EBUSY);
+    assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), 0);
+    assert_int_equal(state_of(1), JOB_STARTING);
 }
 
 /* A pending job may have a reservation, on which other jobs' start estimates depend. */

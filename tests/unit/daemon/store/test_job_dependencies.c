@@ -156,10 +156,10 @@ static void holds_and_requeues_are_kept(void **state)
     assert_int_equal(store_begin(s, &err), 0);
     (void)add(s, NULL, NULL);
     assert_int_equal(store_set_hold(s, 1, JOB_HOLD_OPERATOR, &err), 0);
-    assert_int_equal(store_set_requeue(s, 1, true, &err), 0);
+    assert_int_equal(store_set_next_run(s, 1, NEXT_RUN_REQUESTED, &err), 0);
     assert_int_equal(store_each_live_job(s, see_hold, &row, &err), 0);
     assert_int_equal(row.hold, JOB_HOLD_OPERATOR);
-    assert_true(row.requeue);
+    assert_int_equal(row.next_run, NEXT_RUN_REQUESTED);
     assert_int_equal(store_set_hold(s, 2, JOB_HOLD_NONE, &err), -ENOENT);
     assert_int_equal(store_commit(s, &err), 0);
     store_close(s);

@@ -468,6 +468,35 @@ static void notes_and_results_stay_with_their_jobs(void **state)
     store_close(s);
 }
 
+static int add_hold_and_next_run(const struct job_row *row, void *text)
+{
+    text_addf(text, "%s/%d ", job_hold_name(row->hold), row->next_run);
+    return 0;
+}
+
+static void holds_requeues_and_cancellations_are_kept(void **state)
+{
+    (void)state;
+    AUTO(text) struct text jobs = TEXT_INIT;
+    make_fourth_version(8);
+    /* clang-format off */
+    run_sql("UPDATE jobs SET ended_wall_us = NULL, facts = '', state = 'pending', hold = 'user';"
+            "UPDATE jobs SET reason = 'held until it is released: divvy release 2; 1 job of its"
+            " sweep failed (--max-failures); divvy release --sweep 1 releases all' WHERE id = 2;"
+            "UPDATE jobs SET facts = '{\"held_by_restore\":true}' WHERE id = 3;"
+            "UPDATE jobs SET hold = '', state = 'ending', verdict = 'cancelled' WHERE id > 3;"
+            "UPDATE jobs SET requeue = 1, facts = '{\"why\":[{\"code\":\"preempted\"}]}' WHERE id = 4;"
+            "UPDATE jobs SET requeue = 1, facts = '{\"why\":[{\"code\":\"requeued\"}]}' WHERE id = 5;"
+            "UPDATE jobs SET facts = '{\"cancel_requested\":true}' WHERE id = 6;"
+            "UPDATE jobs SET facts = '{\"why\":[{\"code\":\"cancelled\"}]}' WHERE id = 7;"
+            "UPDATE jobs SET state = 'preparing' WHERE id = 8;");
+    /* clang-format on */
+    struct store *s = open_store();
+    ok(store_each_live_job(s, add_hold_and_next_run, &jobs, &err));
+    assert_string_equal(jobs.buf, "user/0 max_failures/0 restore/0 /1 /2 /3 /3 /3 /0 ");
+    store_close(s);
+}
+
 static void assert_is_fourth_version(void)
 {
     sqlite3 *db = open_db();
@@ -548,6 +577,7 @@ int main(void)
         STORY(the_links_of_every_job_get_their_columns),
         STORY(options_that_were_hidden_from_older_releases_keep_their_values),
         STORY(notes_and_results_stay_with_their_jobs),
+        STORY(holds_requeues_and_cancellations_are_kept),
         STORY(a_disk_that_fills_up_leaves_the_old_database),
         STORY(a_full_disk_gets_back_the_space_of_the_copy),
         STORY(an_abandoned_migration_changes_nothing),
