@@ -86,7 +86,7 @@ static void take_memory(struct job *j)
         told &= m && m->present && samples_memory(m, j->id, &bytes);
         sum += bytes;
     }
-    if (!told)
+    if (!told && j->state == JOB_RUNNING) /* before that, the memory may be anybody's */
         sum = presumed_memory(j);
     if (sum > a->samples.mem_peak_bytes)
         a->samples.mem_peak_bytes = sum;
@@ -206,10 +206,11 @@ void samples_take(struct daemon *d)
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         struct job *j = jobs_active(d, i);
         const struct attempt *a = j->attempt;
-        if (j->state != JOB_RUNNING || a->exit_seen_boot_us ||
-            a->started_boot_us > gpus_snapshot_time(d).boot_us)
+        if (!job_is_under_way(j) || a->started_boot_us > gpus_snapshot_time(d).boot_us)
             continue;
         take_memory(j);
+        if (j->state != JOB_RUNNING)
+            continue;
         take_load(j);
         save_if_due(j, gpus_snapshot_time(d).boot_us);
     }

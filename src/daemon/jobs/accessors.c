@@ -33,6 +33,11 @@ bool job_share_is_replaced(const struct job *j)
     return has_own_size && j->auto_rerun && j->gpu_estimate.peak_mib;
 }
 
+bool job_is_under_way(const struct job *j)
+{
+    return j->state == JOB_STARTING || j->state == JOB_RUNNING;
+}
+
 bool job_uses_mps(const struct job *j)
 {
     return j->request.mps && !job_share_is_replaced(j);

@@ -200,6 +200,11 @@ void jobs_name_array_tasks(const struct daemon *d, struct reason *r);
 struct request job_effective_request(const struct job *j);
 /* True if whole GPUs replace the share that it requested (oom_rerun.h). */
 bool job_share_is_replaced(const struct job *j);
+/*
+ * True if its program may be running, and nothing is stopping it. The state is `starting` until divvyd
+ * has recorded the start, which can be long after the first process.
+ */
+bool job_is_under_way(const struct job *j);
 /* True if it has --mps, and runs in a share. */
 bool job_uses_mps(const struct job *j);
 /* A request for one whole GPU of the job's GPU types, with at least this much memory. */

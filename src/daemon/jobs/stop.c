@@ -174,11 +174,6 @@ void job_stop_log(const struct job *j, enum stop_rule rule, const struct reason 
 
 /* ---- stopping ---- */
 
-static bool can_be_stopped(const struct job *j)
-{
-    return j->state == JOB_STARTING || j->state == JOB_RUNNING;
-}
-
 /* The supervisor gets the request after the commit. A later one cuts a grace period short. */
 static void request_stop(struct job *j, const struct stop *s)
 {
@@ -196,7 +191,7 @@ static void log_stop(const struct job *j)
 
 int job_stop(struct job *j, const struct stop *s, const struct reason *why, struct err *e)
 {
-    if (!can_be_stopped(j))
+    if (!job_is_under_way(j))
         return err_set(e, -EBUSY, "job %s is not running", job_label(&j->facts).text);
     struct stop_decision decision = decide(j, s);
     if (!decision.allowed)
@@ -384,7 +379,7 @@ int job_requeue(struct job *j, const char *who, struct err *e)
         return refuse_rerun(j, e);
     if (j->state == JOB_ENDING)
         return requeue_ending(j, &s, who, e);
-    if (!can_be_stopped(j))
+    if (!job_is_under_way(j))
         return err_set(e, -EBUSY, "job %s is %s; only running jobs can be requeued",
                        job_label(&j->facts).text, job_state_name(j->state));
     name_requester(&why, REASON_REQUEUED, who);

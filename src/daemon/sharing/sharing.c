@@ -107,8 +107,7 @@ bool sharing_warning(const struct job *j, struct now now, struct reason *ret)
 {
     const struct sharing_monitor *s = j->daemon->sharing;
     for (size_t i = 0; s && i < s->count; i++)
-        if (s->list[i].job_id == j->id && s->list[i].seat.record.warned_us &&
-            j->state == JOB_RUNNING) {
+        if (s->list[i].job_id == j->id && s->list[i].seat.record.warned_us && job_is_under_way(j)) {
             describe_overuse(&s->list[i], now, ret);
             return true;
         }
@@ -198,10 +197,10 @@ static bool resize_is_due(const struct enforce_job *seat)
 static void apply_decision(struct daemon *d, struct sharing_job *s, int64_t now_us)
 {
     struct job *j = jobs_find(d, s->job_id);
-    if (!j || j->state != JOB_RUNNING)
+    if (!j || !job_is_under_way(j))
         return;
     /* One try, or it could outlast the neighbor whose memory is reserved for a pending job. */
-    bool tries = d->serving && resize_is_due(&s->seat);
+    bool tries = d->serving && j->state == JOB_RUNNING && resize_is_due(&s->seat);
     s->seat.record.refused |= tries;
     if (tries && resize_to_usage(j, s->seat.held_bytes)) {
         s->seat.record = (struct enforce_record){ .over_us = 0 };

@@ -1,9 +1,11 @@
 """Jobs that share a card keep to the memory that they were promised: by the driver, or watched."""
 import concurrent.futures
+import contextlib
 import json
 import os
 import pathlib
 import signal
+import sqlite3
 import subprocess
 from typing import Callable
 
@@ -69,6 +71,24 @@ def test_who_takes_half_as_much_again_is_told_and_ended_and_his_neighbour_is_not
     assert end["state"] == "oom" and "6.1 GiB" in end["reason"] and "4.0 GiB" in end["reason"]
     assert end["reason_code"] == "over_share" and end["reason_facts"][0]["max"] == 4 << 30
     assert box.divvy.show(kept)["state"] == "running" and box.divvy.show(kept)["reason"] is None
+
+
+@pytest.mark.slow
+def test_a_job_is_warned_before_divvyd_can_record_its_start(box: harness.Box) -> None:
+    require("cgroup v2")
+    prolog, log = box.folder / "prolog", box.folder / "log"
+    prolog.write_text('#!/bin/sh\ntouch "$0.runs"; until [ -e "$0.go" ]; do sleep 0.05; done\n')
+    prolog.chmod(0o755)
+    box.machine.up("rtx4090:1")
+    box.divvy.configure(f"{CONFIG}prolog: {prolog}\nprolog_time: 10m\n")
+    divvy = box.divvy.start()
+    job = divvy.submit("--gpu-mem", "4G", "--output", log, "--", PROBE, "--mem", "6G", "--seconds", "600")
+    harness.until((box.folder / "prolog.runs").exists, "the prolog runs")
+    with contextlib.closing(sqlite3.connect(divvy.root / "var/lib/divvy/divvy.db", isolation_level=None)) as other:
+        other.execute("BEGIN IMMEDIATE")
+        (box.folder / "prolog.go").touch()
+        harness.until(lambda: log.exists() and "it will be killed in" in log.read_text(), "the job is warned")
+        assert divvy.known_state(job) == "starting"
 
 
 def test_a_share_that_starts_before_the_probe_has_ended_gets_a_driver_limit(box: harness.Box) -> None:
