@@ -9,7 +9,9 @@ pytestmark = pytest.mark.slow
 
 def table(*options: object) -> "tuple[dict[str, dict[str, str]], str]":
     """The cells by row and column, and the text after them."""
-    done = harness.run(harness.SOURCE / "bench/utilization", "--build", harness.BUILD, "--samples", 1, *options, timeout=600)
+    done = harness.run(
+        harness.SOURCE / "bench/utilization", "--build", harness.BUILD, "--samples", 1, *options, timeout=600
+    )
     figures, _, layouts = done.stdout.partition("\n\n")
     _, titles, *rows = figures.splitlines()
     return {row[:20].strip(): dict(zip(titles.split(), row[20:].split())) for row in rows}, layouts

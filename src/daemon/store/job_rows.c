@@ -63,7 +63,7 @@ char *job_rows_attrs(const struct job_attrs *f, json_t *why)
     "j.mem_bytes, j.cpu_milli, j.state, "                                                          \
     "j.verdict,"                                                                                   \
     " j.reason, j.submit_wall_us, j.begin_wall_us, j.deadline_wall_us, j.ended_wall_us, j.hold,"   \
-    " j.attached, j.expected_wall_us, j.requeue, j.tells, j.array_id, j.array_index,"             \
+    " j.attached, j.expected_wall_us, j.requeue, j.tells, j.array_id, j.array_index,"              \
     " j.batch_id, j.copy_of, j.rerun_id, j.facts,"                                                 \
     " (SELECT total(x.charge_ppm_us) FROM attempts x WHERE x.job_id = j.id)"
 #define JOBS_WITH_LAST_ATTEMPT                                                                     \

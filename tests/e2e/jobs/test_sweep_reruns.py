@@ -177,7 +177,8 @@ def test_a_held_sweep_is_reported_and_one_command_resumes_it(divvy, box, batch):
 def test_the_report_covers_the_whole_sweep_after_a_restart_and_after_a_later_rerun(divvy, box):
     def reports(count):
         until(lambda: not divvy.json("queue")["jobs"], "the end command has run")
-        return (box.folder / "ends").read_text().splitlines()[count - 1:]
+        return (box.folder / "ends").read_text().splitlines()[count - 1 :]
+
     report = "echo $DIVVY_SWEEP_ID $DIVVY_SWEEP_FAILED/$DIVVY_SWEEP_JOBS >> ends"
     divvy.submit("--hold", "--param", "file=first,second,.,.", "--on-sweep-end", report, "--", "test", "-e", "{file}")
     divvy.run("release", "1_0")
