@@ -84,8 +84,7 @@ def test_jobs_wait_for_their_directory_and_then_run(site):
     assert [site.delayed(job)["text"] for job in jobs] == [cause] * 3
     assert divvy.wait(divvy.submit("--gpus", "2", "--", "true"))["state"] == "completed"
     for words in (["queue"], ["why", jobs[0]], ["wait", "--timeout", "0s", jobs[0]], ["doctor"]):
-        shown = cause.replace(f" {site.home}", "") if words[0] == "queue" else cause
-        harness.until(lambda: shown in " ".join(f"{(done := divvy.run(*words, check=False)).stdout} {done.stderr}".split()),
+        harness.until(lambda: cause in " ".join(f"{(done := divvy.run(*words, check=False)).stdout} {done.stderr}".split()),
                       f"divvy {words[0]} names the cause")
     assert cause in divvy.said()
 
