@@ -46,7 +46,7 @@ COMMANDS = {
     "hold {id}": ("hold", "any"),
     "hold --sweep {id}": ("hold", "any"),
     "hold --mine": ("hold", "waiting"),
-    "hold {id}-{id}": ("hold", "waiting"),
+    "hold {id}-{id}": ("hold", "waiting or held"),
     "release {id}": ("release", "held"),
     "release --mine": ("release", "held"),
     "requeue {id}": ("requeue", "requeueable"),
@@ -118,6 +118,7 @@ class Job:
             "started": self.is_started(),
             "waiting": not self.is_started() or returns,
             "held": self.held,
+            "waiting or held": not self.is_started() or returns or self.held,
             "requeueable": self.is_started() and not self.cancelled,
             "not cancelled": not self.is_started() or not self.cancelled,
         }[jobs]
