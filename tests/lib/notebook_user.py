@@ -125,7 +125,7 @@ def waiting():
     [job] = jobs()
     why = notebook.output(withdrawn, f"#{job} is waiting")  # if divvyd is slow, a note about that comes first
     print(why)
-    assert f"#{sys.argv[2]}" in why and "ben" in why and re.search(r"by .*\d:\d\d, in (1h5\dm|2h)", why), why
+    assert f"#{sys.argv[2]}" in why and "ben" in why and re.search(r"start +by .*\d:\d\d on gpu3", why), why
     notebook.manager.interrupt_kernel()
     assert notebook.status(withdrawn) == "error" and jobs() == {job: "pending"}
 
