@@ -98,7 +98,8 @@ CLAIMS = {
              "a_disk_that_fills_up_leaves_the_old_database", "an_abandoned_migration_changes_nothing"],
         "The migration does not begin unless": ["test_it_waits_for_space_and_takes_none"],
         "An older release refuses the new format": [DOWNGRADE, "test_a_store_from_the_future_is_left_alone"],
-        "is reported as written by a newer release": ["test_an_unknown_field_is_not_damage"],
+        "is reported as written by a newer release": [
+            "test_an_unknown_field_is_not_damage", "test_a_field_of_a_newer_release_is_reported_and_kept"],
     },
     "docs/admin/quotas.md": {
         "Running jobs continue, even if they exceed a new quota": [

@@ -366,6 +366,14 @@ bool job_field_is_batch_only(const char *key)
     return t && t->where & BATCH_ONLY;
 }
 
+bool job_field_is_stored(const char *key)
+{
+    for (const struct job_field *t = table; t < table + FIELDS; t++)
+        if (t->where & STORED && text_same(t->key, key))
+            return true;
+    return false;
+}
+
 void job_fields_copy_changeable(struct job_attrs *to, const struct job_attrs *from)
 {
     for (const struct job_field *t = table; t < table + FIELDS; t++)

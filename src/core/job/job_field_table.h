@@ -44,6 +44,7 @@ void job_fields_free(struct job_spec *s);
 bool job_field_is_changeable(const char *key);
 bool job_field_is_open_to_operators(const char *key); /* they may change it in others' jobs */
 bool job_field_is_batch_only(const char *key);
+bool job_field_is_stored(const char *key); /* in JOB_FORM_ROW */
 /* Copies the attributes that can be changed. Strings are borrowed from `from`. */
 void job_fields_copy_changeable(struct job_attrs *to, const struct job_attrs *from);
 /* Returns -EINVAL if an attached job sets a field that is only for batch jobs. */

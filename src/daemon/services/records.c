@@ -1,6 +1,7 @@
 /* The stored form of a service. */
 #include "daemon/services/internal.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/log.h"
@@ -109,6 +110,20 @@ void service_save_state(struct service *s)
 
 /* ---- reading ---- */
 
+/*
+ * A field that this release does not know would have no effect, and the next save would delete it.
+ * These two return -EPROTO for such a field, if the rest can be read.
+ */
+static int read_spec(json_t *json, struct service_spec *ret, struct err *e)
+{
+    struct service_spec known_part;
+    int r = service_spec_from_json(json, FIELDS_STRICT, ret, e);
+    if (r == 0 || service_spec_from_json(json, FIELDS_LENIENT, &known_part, e) < 0)
+        return r;
+    service_spec_done(&known_part);
+    return -EPROTO;
+}
+
 static int read_state(json_t *json, struct service *s, struct err *e)
 {
     struct fields f;
@@ -118,6 +133,8 @@ static int read_state(json_t *json, struct service *s, struct err *e)
     int r = fields_close(&f, FIELDS_LENIENT);
     if (r < 0)
         return r;
+    if (fields_close(&f, FIELDS_STRICT) < 0)
+        return -EPROTO;
     bool rebooted = !text_same(boot_id, clock_boot_id());
     controller_recover(&s->state, rebooted, clock_now().boot_us);
     for (size_t i = 0; rebooted && i < s->place_count; i++)
@@ -129,7 +146,7 @@ static int read_service(const struct service_row *row, void *arg, struct err *e)
 {
     struct service_spec spec;
     struct service *s = NULL;
-    int r = service_spec_from_json(row->spec, FIELDS_LENIENT, &spec, e);
+    int r = read_spec(row->spec, &spec, e);
     if (r == 0) {
         s = services_add(arg, &spec);
         r = text_same(s->spec.name, row->name)
@@ -137,9 +154,11 @@ static int read_service(const struct service_row *row, void *arg, struct err *e)
                 : err_set(e, -EINVAL, "its spec is that of service %s", s->spec.name);
     }
     if (r == 0 && row->previous_spec) {
-        r = service_spec_from_json(row->previous_spec, FIELDS_LENIENT, &spec, e);
+        r = read_spec(row->previous_spec, &spec, e);
         s->previous = r == 0 ? mem_dup(&spec, sizeof spec) : NULL;
     }
+    if (r == -EPROTO)
+        return err_wrap(e, r, "service %s was written by a newer release of Divvy", row->name);
     return r < 0 ? err_wrap(e, r, "cannot read service %s from the database", row->name) : 0;
 }
 

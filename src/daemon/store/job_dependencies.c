@@ -183,9 +183,11 @@ static int read_run(struct query *q, struct job_run *ret, struct err *e)
     run.copy_of = query_u64(q);
     run.rerun_id = query_u64(q);
     run.held = query_int(q) != 0;
-    if (job_state_parse(query_text(q), &run.state) < 0 ||
-        job_rows_read_attrs(query_text(q), &facts, &why, NULL) < 0)
+    if (job_state_parse(query_text(q), &run.state) < 0)
         return err_set(e, -EILSEQ, "the store's row of job %" PRIu64 " is damaged", run.id);
+    int r = job_rows_read_attrs(query_text(q), &facts, &why, e);
+    if (r < 0)
+        return job_rows_unreadable(r, run.id, e);
     run.lost_dependency = run.state == JOB_CANCELLED && says_never(why);
     *ret = run;
     return 0;

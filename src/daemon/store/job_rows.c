@@ -129,6 +129,19 @@ int job_rows_read_request(const char *text, struct request *ret, struct err *e)
     return request_from_json_lenient(json, &known_part, NULL) == 0 ? -EPROTO : -EILSEQ;
 }
 
+/* Such a fact would have no effect, and the next update of the row would delete it. */
+static int refuse_unknown_facts(json_t *facts, struct err *e)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(facts, key, value)
+    {
+        if (!text_same(key, "why") && !job_field_is_stored(key))
+            return err_set(e, -EPROTO, "facts: there is no field '%.64s'", key);
+    }
+    return 0;
+}
+
 int job_rows_read_attrs(const char *text, struct job_attrs *ret, json_t **ret_why, struct err *e)
 {
     struct fields f;
@@ -141,6 +154,8 @@ int job_rows_read_attrs(const char *text, struct job_attrs *ret, json_t **ret_wh
     job_fields_get(&f, ret, JOB_FORM_ROW);
     json_t *why = fields_array(&f, "why", FIELD_OPTIONAL, SIZE_MAX);
     int r = fields_close(&f, FIELDS_LENIENT);
+    if (r == 0)
+        r = refuse_unknown_facts(json, e);
     if (r == 0)
         *ret_why = json_incref(why);
     return r;

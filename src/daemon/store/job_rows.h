@@ -31,7 +31,7 @@ void job_rows_add_states(struct text *sql, uint32_t states);
 /*
  * Encode and decode the column `facts`. It holds the job attributes that have no column of their
  * own, and the structured reason `why` (from reason_to_json, or NULL); "" if there are none. The
- * caller frees the text and decrefs `*ret_why`.
+ * caller frees the text and decrefs `*ret_why`. -EPROTO: it has an unknown field.
  */
 char *job_rows_attrs(const struct job_attrs *f, json_t *why);
 int job_rows_read_attrs(const char *text, struct job_attrs *ret, json_t **ret_why, struct err *e);

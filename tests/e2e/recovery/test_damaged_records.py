@@ -88,6 +88,26 @@ def test_an_unreadable_record_is_reported_and_never_backed_up(divvy, services):
     assert db.advises(divvy.run("history", check=False))
 
 
+def test_a_field_of_a_newer_release_is_reported_and_kept(divvy, services):
+    job = divvy.submit("--hold", "--nice", "3", "--", "true")
+    services.apply(replicas=0)
+    db = Database(divvy)
+    for record, table, column, value in [
+        (f"job {job}", "jobs", "facts", "json_set(facts, '$.teleport', 1)"),
+        ("service chat", "services", "spec", "json_set(spec, '$.teleport', 1)"),
+        ("service chat", "services", "spec", "json_set(spec, '$.job.teleport', 1)"),
+        ("service chat", "services", "previous_spec", "json_set(spec, '$.teleport', 1)"),
+        ("service chat", "services", "state", "json_set(state, '$.teleport', 1)"),
+    ]:
+        db.damage(f"UPDATE {table} SET {column} = {value}")
+        done = harness.run(harness.PROGRAMS / "divvyd", env=divvy.env, check=False)
+        said = (done.stdout + done.stderr).replace(str(divvy.root), "")
+        assert done.returncode != 0 and f"{record} was written by a newer release" in said, value
+        assert "teleport" in said and "damage" not in said
+        with contextlib.closing(sqlite3.connect(db.path)) as kept:
+            assert "teleport" in kept.execute(f"SELECT {column} FROM {table}").fetchone()[0]
+
+
 def test_the_backup_of_a_missing_database_is_named_and_outlives_the_rotation(divvy):
     job = divvy.submit("--hold", "--", "true")
     db = Database(divvy)

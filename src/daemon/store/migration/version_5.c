@@ -19,15 +19,34 @@
 
 /* clang-format off */
 const char migration_5[] =
-    /* The links of a sweep, which were in `facts`. NULL: none. The job may have been pruned. */
+    /* Who holds a job. Both automatic holds were the owner's, with a fact or a sentence. */
+    "UPDATE jobs SET hold = 'max_failures' WHERE ended_wall_us IS NULL AND hold = 'user'"
+    " AND state = 'pending' AND instr(reason, 'of its sweep failed (--max-failures)');"
+    "UPDATE jobs SET hold = 'restore' WHERE ended_wall_us IS NULL AND hold = 'user'"
+    " AND " TYPE_AT("facts", "$.held_by_restore") " = 'true';"
+
+    /* `requeue` is now an enum job_next_run. Before 0.6, a cancellation had no fact of its own. */
+    "UPDATE jobs SET requeue = 2 WHERE ended_wall_us IS NULL AND requeue = 1"
+    " AND " LAST_REASON_CODE " = 'requeued';"
+    "UPDATE jobs SET requeue = 3 WHERE ended_wall_us IS NULL"
+    " AND (" TYPE_AT("facts", "$.cancel_requested") " = 'true'"
+    " OR state = 'preparing' AND verdict = 'cancelled'"
+    " OR state = 'ending' AND " LAST_REASON_CODE " = 'cancelled');"
+
+    /*
+     * The links of a sweep, which were in `facts`. NULL: none. The job may have been pruned.
+     * The two facts that were converted above are removed in the same pass.
+     */
     "ALTER TABLE jobs ADD COLUMN" MAYBE_INTEGER("batch_id") ";"
     "ALTER TABLE jobs ADD COLUMN" MAYBE_INTEGER("copy_of") ";"
     "ALTER TABLE jobs ADD COLUMN" MAYBE_INTEGER("rerun_id") ";"
     "UPDATE jobs SET batch_id = " INTEGER_FACT("batch_id") ", copy_of = " INTEGER_FACT("copy_of") ","
     " rerun_id = " INTEGER_FACT("rerun_id") ","
-    " facts = json_remove(facts, '$.batch_id', '$.copy_of', '$.rerun_id')"
+    " facts = json_remove(facts, '$.batch_id', '$.copy_of', '$.rerun_id',"
+    " '$.held_by_restore', '$.cancel_requested')"
     " WHERE id BETWEEN ?1 AND ?2 AND (instr(facts, '\"batch_id\":') OR instr(facts, '\"copy_of\":')"
-    " OR instr(facts, '\"rerun_id\":')) AND json_valid(facts);"
+    " OR instr(facts, '\"rerun_id\":') OR instr(facts, '\"held_by_restore\":')"
+    " OR instr(facts, '\"cancel_requested\":')) AND json_valid(facts);"
     "CREATE INDEX jobs_batch ON jobs (batch_id) WHERE batch_id IS NOT NULL;"
 
     /* freeze and no_mig. A null in a patch removes its key. */
@@ -71,21 +90,7 @@ const char migration_5[] =
     " SELECT id, json_extract(value, '$.attempt'), json_extract(value, '$.notes')"
     " FROM meta CROSS JOIN jobs ON id = CAST(substr(key, length('job_notes.') + 1) AS INTEGER)"
     " WHERE" NOTE_KEYS " AND " TYPE_AT("value", "$.notes") " = 'array';"
-    "DELETE FROM meta WHERE" NOTE_KEYS ";"
-
-    /* Who holds a job. Both automatic holds were the owner's, with a fact or a sentence. */
-    "UPDATE jobs SET hold = 'max_failures' WHERE ended_wall_us IS NULL AND hold = 'user'"
-    " AND state = 'pending' AND instr(reason, 'of its sweep failed (--max-failures)');"
-    "UPDATE jobs SET hold = 'restore' WHERE ended_wall_us IS NULL AND hold = 'user'"
-    " AND " TYPE_AT("facts", "$.held_by_restore") " = 'true';"
-
-    /* `requeue` is now an enum job_next_run. Before 0.6, a cancellation had no fact of its own. */
-    "UPDATE jobs SET requeue = 2 WHERE ended_wall_us IS NULL AND requeue = 1"
-    " AND " LAST_REASON_CODE " = 'requeued';"
-    "UPDATE jobs SET requeue = 3 WHERE ended_wall_us IS NULL"
-    " AND (" TYPE_AT("facts", "$.cancel_requested") " = 'true'"
-    " OR state = 'preparing' AND verdict = 'cancelled'"
-    " OR state = 'ending' AND " LAST_REASON_CODE " = 'cancelled');";
+    "DELETE FROM meta WHERE" NOTE_KEYS ";";
 /* clang-format on */
 
 /* Changes only one item, because the job may also have a real afterok on the same array. */
