@@ -9,8 +9,6 @@
 
 /* Separates the problem from its command in a warning of divvyd. */
 #define MARKER_COMMAND "; run: "
-/* Begins the note of a replica that replaces a moved one. Stored notes have it too. */
-#define MARKER_MOVED "moved: "
 /* Begins each notice in a job's output, after "divvy: ". */
 #define MARKER_JOB_NOTICE "this job"
 /* Ends an error of /v1/when that passes by itself. The API has no code for that. */

@@ -5,7 +5,6 @@
 #include "daemon/services/internal.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/log.h"
 #include "daemon/events/changes.h"
@@ -66,11 +65,12 @@ const char *replica_cause_text(enum replica_cause cause)
 
 static const char *cause_text(const struct replica *r)
 {
-    bool judged = r->cause == CAUSE_STALLED && text_starts(r->note, REPLICA_SILENT_NOTE);
+    bool judged = r->cause == CAUSE_STALLED && r->silent;
     return judged ? "it is hung, and answers no requests" : replica_cause_text(r->cause);
 }
 
-static void describe(struct text *t, const struct replica *r, bool with_note, struct now now)
+/* A back-off is explained by `note`, or by its cause if that is empty. */
+static void describe(struct text *t, const struct replica *r, const char *note, struct now now)
 {
     switch (r->state) {
     case REPLICA_WAITING:
@@ -89,7 +89,7 @@ static void describe(struct text *t, const struct replica *r, bool with_note, st
         text_add(t, r->retry_us > now.boot_us ? "starts again in " : "starts again now");
         if (r->retry_us > now.boot_us)
             text_add_limit(t, r->retry_us - now.boot_us);
-        text_addf(t, ": %s", with_note && r->note[0] ? r->note : cause_text(r));
+        text_addf(t, ": %s", note[0] ? note : cause_text(r));
         break;
     default:
         text_addf(t, "is %s", replica_state_name(r->state));
@@ -100,20 +100,22 @@ static void announce_replica(const struct service *s, const struct replica *r, s
 {
     AUTO(text) struct text t = TEXT_INIT;
     AUTO(text) struct text event = TEXT_INIT;
+    AUTO(text) struct text logged = TEXT_INIT;
+    auto_free char *public_note = text_fmt("%.*s", (int)r->note_public_bytes, r->note);
     auto_free char *name = replica_name(s->spec.name, r->number);
     bool failed = r->state == REPLICA_BACKOFF;
     text_addf(&event, "%s ", name);
-    describe(&event, r, false, now);
+    describe(&event, r, "", now);
     emit(s, replica_state_name(r->state), r, event.buf);
     text_addf(&t, "%s ", name);
-    describe(&t, r, true, now);
+    describe(&t, r, r->note, now);
     if (failed)
         notify_replica_failed(s->daemon->notify, s->spec.name, r->number, t.buf);
-    const char *output = strstr(t.buf, NOTE_OUTPUT);
+    describe(&logged, r, public_note, now);
     log_line(failed || r->state == REPLICA_UNREADY ? LOG_WARN
              : r->state == REPLICA_LOADING         ? LOG_INFO
                                                    : LOG_NOTE,
-             "service %.*s", (int)(output ? output - t.buf : (ptrdiff_t)t.len), t.buf);
+             "service %s %s", name, logged.buf);
 }
 
 void service_announce_step(const struct service *s, const struct service_step *step,

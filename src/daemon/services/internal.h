@@ -15,12 +15,7 @@
 #include "host/servicedir/replica_status.h"
 #include "host/servicedir/servicedir.h"
 
-#define REPLICA_SILENT_NOTE "hung: it stopped answering requests"
-
 #define AVOID_GPU_FAILURES 2u /* of a replica in a row, before another GPU is tried */
-
-/* In a replica's note, what follows this was printed by its server. */
-#define NOTE_OUTPUT "; last output: "
 
 /* What this divvyd has seen and done for one job of a service. Not stored. */
 struct replica_runtime {

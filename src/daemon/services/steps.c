@@ -5,28 +5,39 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "core/messages/markers.h"
 #include "core/messages/reason.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/jobs/stop.h"
 
+#define OUTPUT_HEADING "; last output: "
+
 static void set_note(struct replica *r, const char *note)
 {
     text_fit(r->note, sizeof r->note, note);
+    r->note_public_bytes = (uint32_t)strlen(r->note);
+    r->moved = false;
 }
 
-static void add_log_lines(struct text *t, const struct replica_status *status)
+static void describe_output(const struct replica_status *status, struct text *t)
 {
     const char *last = "";
     for (size_t i = 0; i < REPLICA_LOG_LINES && status->log[i][0]; i++) {
         last = status->log[i];
         if (!status->cause[0])
-            text_addf(t, "%s%s", i ? " | " : NOTE_OUTPUT, last);
+            text_addf(t, "%s%s", i ? " | " : OUTPUT_HEADING, last);
     }
     if (status->cause[0])
-        text_addf(t, NOTE_OUTPUT "%s", status->cause);
+        text_addf(t, OUTPUT_HEADING "%s", status->cause);
     if (status->cause[0] && !text_starts(status->cause, last))
         text_addf(t, " | ... | %s", last);
+}
+
+static void add_output_to_note(struct replica *r, const struct replica_status *status)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, r->note);
+    describe_output(status, &t);
+    text_fit(r->note, sizeof r->note, t.buf);
 }
 
 /* ---- starting ---- */
@@ -62,8 +73,9 @@ static void inherit(struct service *s, struct replica *r)
             continue;
         const char *moves = replica_runtime(s, old)->moves;
         if (moves[0] && (old->seen.move || old->cause == CAUSE_MOVE)) {
-            auto_free char *note = text_fmt(MARKER_MOVED "%s", moves);
+            auto_free char *note = text_fmt("moved: %s", moves);
             set_note(r, note);
+            r->moved = true;
         } else if (old->ready_us && s->spec.job.request.kind != REQUEST_NOTHING) {
             r->last_gpu = old->seen.gpu + 1;
         }
@@ -154,8 +166,8 @@ static void describe_failure(struct service *s, const struct replica *r, enum re
         text_addf(t, "hung: %u liveness checks in a row failed (%s), and its GPU %s",
                   status->alive.failures, status->alive.text,
                   r->seen.activity == GPU_ACTIVITY_IDLE ? "was idle" : "reports no utilization");
-    } else if (cause == CAUSE_STALLED && r->seen.silent_us) {
-        text_addf(t, REPLICA_SILENT_NOTE "%s",
+    } else if (cause == CAUSE_STALLED && r->silent) {
+        text_addf(t, "hung: it stopped answering requests%s",
                   r->seen.probe_us ? ", including the endpoint's probe" : "");
     } else if (cause == CAUSE_STALLED) {
         text_add(t, "hung: its GPU was idle for ");
@@ -173,11 +185,12 @@ static void fail(struct service *s, struct replica *r, enum replica_cause cause)
         cancel(s, r, cause, NULL);
         return;
     }
+    r->silent = r->seen.silent_us != 0;
     describe_failure(s, r, cause, &t);
     cancel(s, r, cause, t.len ? t.buf : NULL);
-    if (t.len)
-        add_log_lines(&t, &replica_runtime(s, r)->status);
     set_note(r, t.buf);
+    if (t.len)
+        add_output_to_note(r, &replica_runtime(s, r)->status);
     r->cancelled = r->seen.job == REPLICA_JOB_RUNNING || r->seen.job == REPLICA_JOB_PENDING;
 }
 
@@ -242,8 +255,6 @@ static void describe_end(const struct replica *r, const struct job_end *end,
     }
     if (!r->ready_us && !r->seen.blameless && r->number && end->exit.kind != EXIT_NOT_STARTED)
         text_add(t, " while loading");
-    if (!r->seen.blameless)
-        add_log_lines(t, status);
 }
 
 static void note_end(struct service *s, struct replica *r, struct now now)
@@ -256,8 +267,11 @@ static void note_end(struct service *s, struct replica *r, struct now now)
         r->last_gpu = end.gpu;
     if (r->note[0])
         return;
-    describe_end(r, &end, &replica_runtime(s, r)->status, now, &t);
+    const struct replica_status *status = &replica_runtime(s, r)->status;
+    describe_end(r, &end, status, now, &t);
     set_note(r, t.buf);
+    if (!status->error[0] && !r->seen.blameless)
+        add_output_to_note(r, status);
 }
 
 void service_perform(struct service *s, struct service_step *step, struct now now)

@@ -183,7 +183,7 @@ static int64_t explain(struct service *s, const struct replica *r, struct now no
     if (r->seen.move || (replica_is_leaving(r) && r->cause == CAUSE_MOVE))
         add_part(t, "has to move: ", run->moves);
     else if (!replica_is_leaving(r))
-        add_part(t, r->failed || text_starts(r->note, MARKER_MOVED) ? "" : "restarted: ", r->note);
+        add_part(t, r->failed || r->moved ? "" : "restarted: ", r->note);
     return start_us;
 }
 

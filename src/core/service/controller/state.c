@@ -114,6 +114,9 @@ static const struct json_row replica_rows[] = {
     { "last_gpu", REPLICA(last_gpu) },
     { "cancelled", REPLICA(cancelled) },
     { "note", REPLICA(note), JSON_TOLERANT },
+    { "note_public_bytes", REPLICA(note_public_bytes), .max = REPLICA_NOTE_SIZE },
+    { "moved", REPLICA(moved) },
+    { "silent", REPLICA(silent) },
     { NULL },
 };
 

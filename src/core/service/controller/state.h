@@ -104,6 +104,9 @@ struct replica {
     uint32_t last_gpu; /* 1 + the ordinal of the GPU that its number last ran on; 0: none */
     bool cancelled;    /* after its last failure, its job had to be cancelled */
     char note[REPLICA_NOTE_SIZE]; /* its last failure, or why it moved */
+    uint32_t note_public_bytes;   /* the rest of the note is its server's output; 0: unknown */
+    bool moved;                   /* the note says why it moved */
+    bool silent;                  /* CAUSE_STALLED: by its endpoint's evidence, not its GPU's */
 
     struct replica_observation seen;
 };

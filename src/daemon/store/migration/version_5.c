@@ -15,6 +15,9 @@
 /* The entries of "env" in a spec were "freeze=PATH" and "no_mig=1". */
 #define HIDDEN_ENTRY(prefix) " FROM json_each(spec, '$.env') WHERE value GLOB '" prefix "*'"
 #define LAST_REASON_CODE "iif(json_valid(facts), json_extract(facts, '$.why[#-1].code'), NULL)"
+#define REPLICAS "$.controller.replicas"
+#define NOTE_BEGINS(words)                                                                         \
+    "json(iif(json_extract(value, '$.note') GLOB '" words "*', 'true', 'false'))"
 #define NOTE_KEYS " key >= 'job_notes.' AND key < 'job_notes/'"
 
 /* clang-format off */
@@ -90,7 +93,15 @@ const char migration_5[] =
     " SELECT id, json_extract(value, '$.attempt'), json_extract(value, '$.notes')"
     " FROM meta CROSS JOIN jobs ON id = CAST(substr(key, length('job_notes.') + 1) AS INTEGER)"
     " WHERE" NOTE_KEYS " AND " TYPE_AT("value", "$.notes") " = 'array';"
-    "DELETE FROM meta WHERE" NOTE_KEYS ";";
+    "DELETE FROM meta WHERE" NOTE_KEYS ";"
+
+    /* Only its note showed that a replica had been moved, or had answered no requests. */
+    "UPDATE services SET state = json_set(state, '" REPLICAS "', json((SELECT json_group_array("
+    " json_set(value, '$.moved', " NOTE_BEGINS("moved: ") ","
+    " '$.silent', " NOTE_BEGINS("hung: it stopped answering requests") "))"
+    " FROM json_each(state, '" REPLICAS "'))))"
+    " WHERE CASE WHEN " TYPE_AT("state", REPLICAS) " = 'array'"
+    " THEN NOT EXISTS (SELECT 1 FROM json_each(state, '" REPLICAS "') WHERE type != 'object') END;";
 /* clang-format on */
 
 /* Changes only one item, because the job may also have a real afterok on the same array. */

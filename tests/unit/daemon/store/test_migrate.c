@@ -497,6 +497,30 @@ static void holds_requeues_and_cancellations_are_kept(void **state)
     store_close(s);
 }
 
+#define WITH_REPLICAS(list) "'{\"controller\":{\"replicas\":[" list "]}}'"
+#define MOVED "\"note\":\"moved: gpu0 is quarantined\""
+#define SILENT "\"note\":\"hung: it stopped answering requests; last output: moved: 3\""
+
+static void the_notes_of_replicas_become_facts(void **state)
+{
+    (void)state;
+    make_fourth_version(FEW_JOBS);
+    /* clang-format off */
+    run_sql("INSERT INTO services (name, spec, previous_spec, state) VALUES"
+            " ('chat', '{}', '', " WITH_REPLICAS("{" MOVED "},{" SILENT "},{}") "),"
+            " ('asleep', '{}', '', " WITH_REPLICAS("") "),"
+            " ('damaged', '{}', '', " WITH_REPLICAS("\"x\"") "), ('truncated', '{}', '', '{')");
+    store_close(open_store());
+    sqlite3 *db = open_db();
+    assert_int_equal(number(db, "SELECT count(*) FROM services WHERE state IN ("
+            WITH_REPLICAS("{" MOVED ",\"moved\":true,\"silent\":false},"
+                          "{" SILENT ",\"moved\":false,\"silent\":true},"
+                          "{\"moved\":false,\"silent\":false}") ","
+            WITH_REPLICAS("") "," WITH_REPLICAS("\"x\"") ", '{')"), 4);
+    /* clang-format on */
+    sqlite3_close(db);
+}
+
 static void assert_is_fourth_version(void)
 {
     sqlite3 *db = open_db();
@@ -578,6 +602,7 @@ int main(void)
         STORY(options_that_were_hidden_from_older_releases_keep_their_values),
         STORY(notes_and_results_stay_with_their_jobs),
         STORY(holds_requeues_and_cancellations_are_kept),
+        STORY(the_notes_of_replicas_become_facts),
         STORY(a_disk_that_fills_up_leaves_the_old_database),
         STORY(a_full_disk_gets_back_the_space_of_the_copy),
         STORY(an_abandoned_migration_changes_nothing),
