@@ -2,7 +2,6 @@
 
 #include <limits.h>
 #include <poll.h>
-#include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -16,14 +15,19 @@
 #define FIRST_REFRESH_MS 1000 /* a program creates its output directory early */
 #define SLOWEST_REFRESH_MS 30000
 #define ANSWER_MAX (3 * PATH_MAX)
-#define DAMAGED "the job's snapshot is damaged" /* begins an answer; waiting would not help */
+
+struct answer {
+    bool damaged;              /* waiting would not help */
+    char text[ANSWER_MAX + 1]; /* "" if all went well */
+};
 
 static int keeper = -1; /* its socket; a supervisor has one job */
 
-static void answer(const char *text)
+static void answer(bool damaged, const char *text)
 {
-    (void)send(CHILD_KEPT_FD, text, strlen(text) + 1,
-               MSG_NOSIGNAL); /* the supervisor may be gone */
+    struct answer a = { .damaged = damaged };
+    text_fit(a.text, sizeof a.text, text);
+    (void)send(CHILD_KEPT_FD, &a, sizeof a, MSG_NOSIGNAL); /* the supervisor may be gone */
 }
 
 static _Noreturn void keep(const struct jobdir_spec *s, const char *dir, int fd)
@@ -36,8 +40,8 @@ static _Noreturn void keep(const struct jobdir_spec *s, const char *dir, int fd)
     if (r == 0)
         r = snapshot_enter(dir, &use, &e);
     if (r == -EBADMSG)
-        (void)err_wrap(&e, r, DAMAGED);
-    answer(r < 0 ? e.text : "");
+        (void)err_wrap(&e, r, "the job's snapshot is damaged");
+    answer(r == -EBADMSG, r < 0 ? e.text : "");
     if (r < 0)
         _exit(1);
     struct pollfd ended = { .fd = CHILD_KEPT_FD, .events = POLLIN };
@@ -47,7 +51,7 @@ static _Noreturn void keep(const struct jobdir_spec *s, const char *dir, int fd)
     }
     snapshot_leave(&use, &message);
     snapshot_use_done(&use);
-    answer(message.buf);
+    answer(false, message.buf);
     _exit(0);
 }
 
@@ -66,15 +70,16 @@ static void fork_orphan(const struct jobdir_spec *s, const char *dir, int fd)
     (void)prctl(PR_SET_CHILD_SUBREAPER, was_subreaper, 0, 0, 0);
 }
 
-/* Returns "" if all went well, and NULL without an answer. Caller frees. */
-static char *await_answer(void)
+/* Returns NULL without an answer. Caller frees. */
+static struct answer *await_answer(void)
 {
-    auto_free char *text = mem_new(ANSWER_MAX + 1);
+    auto_free struct answer *a = mem_new(sizeof *a);
     struct pollfd p = { .fd = keeper, .events = POLLIN };
-    if (poll(&p, 1, ANSWER_WAIT_MS) <= 0 || recv(keeper, text, ANSWER_MAX, 0) <= 0)
+    if (poll(&p, 1, ANSWER_WAIT_MS) <= 0 || recv(keeper, a, sizeof *a, 0) <= 0)
         return NULL;
-    text_make_printable(text);
-    return take_ptr(text);
+    a->text[ANSWER_MAX] = '\0'; /* the keeper runs as the job's owner */
+    text_make_printable(a->text);
+    return take_ptr(a);
 }
 
 int snapshot_keeper_start(const struct jobdir_spec *s, bool *later, struct err *e)
@@ -88,17 +93,17 @@ int snapshot_keeper_start(const struct jobdir_spec *s, bool *later, struct err *
     fork_orphan(s, dir, ends[1]);
     (void)close(ends[1]); /* nothing was sent */
     keeper = ends[0];
-    auto_free char *problem = await_answer();
-    if (text_same(problem, ""))
+    auto_free struct answer *a = await_answer();
+    if (a && !a->text[0])
         return 0;
     (void)close(take_fd(keeper)); /* likewise */
-    if (problem && text_starts(problem, DAMAGED))
+    if (a && a->damaged)
         return err_set(e, -EBADMSG,
                        "%.140s; to run the current files, submit it with --again and --snapshot",
-                       problem);
+                       a->text);
     *later = s->may_wait;
     return err_set(e, -EAGAIN, "cannot use the snapshot %.120s: %.100s", dir,
-                   problem ? problem : "its file system does not answer");
+                   a ? a->text : "its file system does not answer");
 }
 
 char *snapshot_keeper_finish(const struct jobdir_spec *s)
@@ -106,9 +111,9 @@ char *snapshot_keeper_finish(const struct jobdir_spec *s)
     if (keeper < 0)
         return NULL;
     (void)shutdown(keeper, SHUT_WR); /* fails only if it is gone */
-    auto_free char *note = await_answer();
+    auto_free struct answer *a = await_answer();
     (void)close(take_fd(keeper)); /* nothing was sent */
-    if (!note)
-        note = text_fmt("the job's new files may still be in its snapshot, %s", s->job.cwd);
-    return note[0] ? take_ptr(note) : NULL;
+    if (!a)
+        return text_fmt("the job's new files may still be in its snapshot, %s", s->job.cwd);
+    return a->text[0] ? text_dup(a->text) : NULL;
 }
