@@ -21,8 +21,6 @@
 #define CHECK_US CLOCK_SECOND
 /* Timer tolerance. Snapshots taken for other reasons between two checks are skipped. */
 #define NEAR_US (CHECK_US / 20)
-/* Distinguishes the memory warning from other notes. */
-#define WARNING_TOPIC "unless it drops below"
 #define TOLERATED_TOPIC "share_exceeded"
 
 /* ---- observation ---- */
@@ -46,7 +44,8 @@ static void add_sharer(struct sharing_monitor *s, const struct job *j,
     struct sharing_job one = { .job_id = j->id,
                                .attempt = j->attempt->number,
                                .ordinal = item->ordinal,
-                               .noted = before ? before->noted : attempt_has_note(j, WARNING_TOPIC),
+                               .noted = before ? before->noted
+                                               : attempt_has_note(j, MARKER_SHARE_WARNING),
                                .seat = { .share_limit_bytes = job_share_limit_bytes(j, index),
                                          .ending = j->state == JOB_ENDING } };
     if (before) {
@@ -126,7 +125,7 @@ static void warn_in_output(const struct job *j, const struct sharing_job *s, int
     else
         text_add(&t, "be killed in ");
     text_add_duration(&t, enforce_deadline_us(&s->seat.record) - now_us);
-    text_add(&t, " " WARNING_TOPIC " ");
+    text_add(&t, " " MARKER_SHARE_WARNING " ");
     text_add_size(&t, s->seat.share_limit_bytes);
     attempt_note(j, t.buf);
 }
@@ -151,7 +150,7 @@ static void warn_job(struct job *j, struct sharing_job *s, int64_t now_us)
 
 static void withdraw_warning(struct job *j, struct sharing_job *s)
 {
-    if (attempt_has_note(j, WARNING_TOPIC))
+    if (attempt_has_note(j, MARKER_SHARE_WARNING))
         attempt_drop_note(j);
     s->noted = false;
     api_job_changed(j->daemon->api, j->id);

@@ -14,6 +14,7 @@
 #include "daemon/store/store.h"
 
 #define STORE_DAILY_KEPT 3
+/* Frozen: a restore looks for it in the database that it replaces, which may be of any release. */
 #define RESTORE_LOST_TEXT "it ended after the backup that was restored"
 
 /* Parses every record of `s` without changing it. -EILSEQ: one is unreadable. */

@@ -12,8 +12,13 @@
 
 #include "base/cleanup.h"
 #include "base/parse/json_fields.h"
+#include "core/gpu/health_cause.h"
 #include "core/messages/health.h"
+#include "core/messages/markers.h"
 #include "core/messages/reason.h"
+#include "core/proto/gpu_loan.h"
+#include "daemon/store/backup.h"
+#include "host/apply/apply.h"
 
 static const struct now NOW = { .wall_us = INT64_C(1772377200) * CLOCK_SECOND };
 
@@ -78,9 +83,30 @@ static void every_code_has_its_recorded_sentences(void **state)
             fail_msg("%s has no case for %s", path, reason_code_name((enum reason_code)code));
 }
 
+static void words_that_released_programs_match_or_stored_are_frozen(void **state)
+{
+    (void)state;
+    /* Released clients match these. */
+    assert_string_equal(MARKER_COMMAND, "; run: ");
+    assert_string_equal(MARKER_JOB_NOTICE, "this job");
+    assert_string_equal(MARKER_TRY_AGAIN, "try again");
+    assert_string_equal(CUDA_START_FAILURE, "CUDA does not start");
+    /* They send this. */
+    assert_string_equal(GPU_LOAN_MARK, "divvy verify --all");
+    /* Released configurations, job directories, journals and databases have these. */
+    assert_string_equal(MARKER_SERVICE_LIMIT, "services.gpus");
+    assert_string_equal(MARKER_SHARE_WARNING, "unless it drops below");
+    assert_string_equal(APPLY_TEXT_NOT_RESTORED, "is not as it was");
+    assert_string_equal(APPLY_TEXT_UNKNOWN, "cannot tell whether Divvy got to");
+    assert_string_equal(RESTORE_LOST_TEXT, "it ended after the backup that was restored");
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(every_code_has_its_recorded_sentences) };
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_code_has_its_recorded_sentences),
+        cmocka_unit_test(words_that_released_programs_match_or_stored_are_frozen),
+    };
     if (setenv("TZ", "UTC0", 1) < 0)
         return 1;
     tzset();
