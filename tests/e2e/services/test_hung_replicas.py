@@ -195,6 +195,7 @@ def test_a_hung_replica_on_a_slice_without_utilization_is_replaced(box):
     chat.wait(lambda view: [(r["job"], r["state"]) for r in view["replicas"]] != [(job, "ready")] or clock.move(60),
               "it has failed")
     assert "hung: it stopped answering requests, including the endpoint's probe" in chat.wait_replica(1, "ready", after_job=job)["reason"]
+    assert "it is hung, and answers no requests" in box.divvy.said()
     chat.wait_ready(1)  # its links follow its state
     assert request(port).status == 200
 

@@ -130,6 +130,8 @@ def test_a_replica_moves_before_maintenance_also_if_divvyd_is_killed(box):
 
     divvy.run("maintenance", "plan", "now+1h", "now+2h", "gpu1")
     moves_first(chat, lambda: clock.put_forward(50 * 60), 1, 0)
+    (moved,) = wait_on(chat, [0])
+    assert "moved: " in moved["reason"] and "restarted" not in moved["reason"]
 
 
 def test_a_layout_waits_for_a_replica_until_it_can_move(box):
