@@ -92,6 +92,11 @@ void reserve_before_close(struct store *s)
         return;
     if (!disk_is_full(s->dir)) {
         keep_size(s, 0);
+        /*
+         * Closing leaves the log as it is while another process has the database open, and SQLite
+         * would apply it to a backup that is copied into place. If this fails, the log is replayed.
+         */
+        (void)sqlite3_wal_checkpoint_v2(s->db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
         return;
     }
     /* Keep the log file, which the next start might be unable to create. */

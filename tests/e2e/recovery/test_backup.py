@@ -138,3 +138,17 @@ def test_a_restore_reverts_everything_but_running_jobs(box):
     divvy.run("release", ran)
     assert divvy.wait(ran)["state"] == "completed"
     assert runs.read_text() == "run\nrun\n"
+
+
+def test_a_backup_can_be_copied_into_place_after_a_stop(divvy, box):
+    database, copy = divvy.root / "var/lib/divvy/divvy.db", box.folder / "copy.db"
+    earlier = divvy.submit("--hold", *PROBE)
+    divvy.run("backup", "create", copy)
+    divvy.submit("--hold", "--array", "0-99", *PROBE)
+    # Like the process that reads the history, which can outlive divvyd by a moment.
+    with contextlib.closing(sqlite3.connect(f"{database.as_uri()}?mode=ro", uri=True)) as reader:
+        reader.execute("PRAGMA user_version").fetchall()
+        divvy.stop()
+    database.write_bytes(copy.read_bytes())
+    divvy.start()
+    assert [job["id"] for job in divvy.json("queue")["jobs"]] == [earlier]
