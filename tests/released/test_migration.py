@@ -19,6 +19,7 @@ from kill_world import points
 
 STORED = pathlib.Path(__file__).resolve().parent / "59fe8d46/frozen"
 STORED_FORMAT = 4
+BACKUP_MARK = "'daily_backup'"  # the one row that a copy adds
 
 
 @pytest.fixture
@@ -38,7 +39,8 @@ def content(database, folder):
         shutil.copy(file, copy)
     with contextlib.closing(sqlite3.connect(copy / database.name)) as db:
         assert db.execute("PRAGMA integrity_check").fetchone() == ("ok",)
-        return db.execute("PRAGMA user_version").fetchone()[0], sorted(db.iterdump())
+        rows = sorted(row for row in db.iterdump() if BACKUP_MARK not in row)
+        return db.execute("PRAGMA user_version").fetchone()[0], rows
 
 
 def exit_status(divvy, **more):
@@ -73,6 +75,19 @@ def test_a_kill_at_any_point_leaves_a_whole_database(box, lib):
     assert steps > 10 and list(lib.glob("backup/divvy.db.*"))
     box.divvy.start()
     assert has_its_jobs(box.divvy)
+
+
+def test_its_copy_is_recognized_as_a_backup_on_a_new_disk(box, lib):
+    last = max(job["id"] for job in box.divvy.start().json("queue", "--all")["jobs"])
+    box.divvy.stop()
+    (copy,) = lib.glob("backup/divvy.db.*")
+    saved = copy.read_bytes()
+    shutil.rmtree(lib)
+    lib.mkdir()
+    (lib / "divvy.db").write_bytes(saved)
+    waiting = box.divvy.start().json("queue")["jobs"]
+    assert waiting and all(job["hold"] for job in waiting)
+    assert box.divvy.submit("--hold", "--", "true") > last + 1, "a later job may have had the next ID"
 
 
 def test_it_reports_progress_and_keeps_systemd_waiting(box, lib):

@@ -29,7 +29,7 @@ int backup_check_space(struct store *s, const char *backups, struct err *e)
     return err_set(e, -ENOSPC, "%s needs %s of free space", backups, size.buf);
 }
 
-static int mark_copy(const char *path, struct err *e)
+int backup_mark_copy(const char *path, struct err *e)
 {
     static const char sql[] = "PRAGMA journal_mode = OFF;" BACKUP_MARK_SQL;
     sqlite3 *db = NULL;
@@ -55,7 +55,7 @@ static int copy(struct store *s, const char *path, int64_t wall_us, struct err *
         return err_sys(e, "cannot create %s", path);
     int r = backup_vacuum_into(s, path, e);
     if (r == 0)
-        r = mark_copy(path, e);
+        r = backup_mark_copy(path, e);
     if (r == 0 && (futimens(fd, (struct timespec[]){ date, date }) < 0 || fsync(fd) < 0))
         r = err_sys(e, "cannot write %s", path);
     return r;

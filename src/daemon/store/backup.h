@@ -55,6 +55,8 @@ int backup_fail_damaged(const char *path, const char *how, struct err *e);
 int backup_check_space(struct store *s, const char *backups, struct err *e);
 /* Writes a consistent copy to `path`, an empty file. It is neither marked nor synced. */
 int backup_vacuum_into(struct store *s, const char *path, struct err *e);
+/* Gives the closed copy at `path` the BACKUP_MARK. It is not synced. */
+int backup_mark_copy(const char *path, struct err *e);
 
 /* restored_ids.c: recognizes a restored database at open, and records new IDs after a commit. */
 #define BACKUP_MARK "daily_backup" /* a key in `meta` that only a copy has */

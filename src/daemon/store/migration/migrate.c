@@ -172,6 +172,8 @@ static int write_copy(struct run *run, const char *path, struct err *e)
     run->partial_copy = NULL;
     (void)umask(mask); /* cannot fail */
     sqlite3_free(sql);
+    if (r == 0)
+        r = backup_mark_copy(path, e);
     return r < 0 ? r : sync_path(path, e);
 }
 
