@@ -125,6 +125,23 @@ def test_it_waits_for_space_and_takes_none(box, lib):
         harness.run("umount", "--lazy", lib)
 
 
+@pytest.mark.root
+@host.needs("mounts")
+def test_it_needs_no_space_for_temporary_files_on_another_disk(box, lib):
+    with contextlib.closing(sqlite3.connect(lib / "divvy.db")) as db, db:
+        # SQLite keeps the pages that one statement changes in a file once they exceed 64 KiB.
+        db.execute("UPDATE jobs SET facts = json_set(iif(facts = '', '{}', facts), '$.copy_of', 0) || ?", [" " * 50000])
+    full = box.folder / "full"
+    full.mkdir()
+    harness.run("mount", "-t", "tmpfs", "-o", "size=4k", "none", full)
+    try:
+        box.divvy.start(env={"SQLITE_TMPDIR": str(full)})
+        assert has_its_jobs(box.divvy)
+    finally:
+        box.divvy.end()
+        harness.run("umount", "--lazy", full)
+
+
 @pytest.mark.parametrize("table, column, key", [("specs", "spec", "job_id"), ("jobs", "request", "id"), ("jobs", "facts", "id")])
 def test_an_unknown_field_is_not_damage(box, lib, table, column, key):
     with contextlib.closing(sqlite3.connect(lib / "divvy.db")) as db, db:

@@ -292,6 +292,7 @@ static int copy_and_apply(struct run *run, const char *dir, const char *copy, st
 {
     const struct migration *m = run->m;
     sqlite3_progress_handler(m->db, INSTRUCTIONS_PER_CLOCK_READ, on_instructions, run);
+    sqlite3_temp_directory = (char *)dir; /* /var/tmp may be on a smaller disk, or full */
     int r = db_number(m->db, m->path, DB_SIZE_SQL, &run->size_bytes, e);
     if (r == 0 && copy)
         r = back_up(run, dir, copy, e);
@@ -299,6 +300,7 @@ static int copy_and_apply(struct run *run, const char *dir, const char *copy, st
         r = db_run(m->db, m->path, "BEGIN IMMEDIATE", e);
     if (r == 0)
         r = apply_missing(run, e);
+    sqlite3_temp_directory = NULL;
     sqlite3_progress_handler(m->db, 0, NULL, NULL);
     return run->stopped ? err_set(e, -EINTR, "divvyd was asked to stop") : r;
 }
