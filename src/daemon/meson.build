@@ -3,6 +3,7 @@ subdir('api')
 
 daemon = static_library('daemon',
   'config_check.c',
+  'driver_events.c',
   'ignored_gpus.c',
   'loop.c',
   'records_check.c',
