@@ -18,6 +18,11 @@
 /* How long the end of an attempt may wait for a snapshot that shows its slices free. */
 #define CLEAR_WAIT_US (30 * CLOCK_SECOND)
 
+static bool names_cause(const struct reason *fault)
+{
+    return fault && fault->count;
+}
+
 /* Requeues the job. Its directory is removed after the commit, or by the sweep at startup. */
 static void requeue(struct job *j, const struct reason *fault, bool is_retry)
 {
@@ -27,13 +32,13 @@ static void requeue(struct job *j, const struct reason *fault, bool is_retry)
     reason_add(&why, &(struct reason_clause){ .code = REASON_RETRIED,
                                               .count = is_retry ? j->retried : 0,
                                               .max = is_retry ? j->retries : 0 });
-    bool has_fault = fault && fault->count;
-    if (has_fault)
+    if (names_cause(fault))
         reason_add(&why, &fault->clauses[0]);
     else
         reason_add_exit(&why, &j->attempt->exit, j->limit_us);
-    bool has_new_cause = is_retry || has_fault;
-    bool keeps_reason = j->next_run != NEXT_RUN_BY_EXIT && !has_new_cause;
+    bool has_new_cause = is_retry || names_cause(fault);
+    bool was_stopped_for_rerun = j->next_run != NEXT_RUN_BY_EXIT;
+    bool keeps_reason = was_stopped_for_rerun && !has_new_cause;
     if (!job_transition(j, JOB_EV_REQUEUE, keeps_reason ? NULL : &why))
         return; /* a failed write reloads the state */
     recall_delay_restart(j);
@@ -58,7 +63,7 @@ static void conclude(struct job *j, const struct reason *fault, bool is_retry)
     else if (is_retry || job_runs_again(j))
         requeue(j, fault, is_retry);
     else /* a failed write reloads the state */
-        (void)job_transition(j, JOB_EV_CLEARED, fault && fault->count ? fault : NULL);
+        (void)job_transition(j, JOB_EV_CLEARED, names_cause(fault) ? fault : NULL);
 }
 
 /* Another placement replaces one that is gone, so every job waits for that. */
@@ -130,16 +135,23 @@ static void clear(struct job *j)
     }
 }
 
+/* The driver has not shown its placement without processes yet, and may still do so. */
+static bool awaits_snapshot(const struct job *j, int64_t waited_us)
+{
+    const struct attempt *a = j->attempt;
+    return !gpus_placement_is_vacant(j->daemon, &a->place, j->id, a->exit_seen_boot_us) &&
+           waited_us <= CLEAR_WAIT_US;
+}
+
 void attempt_try_clear(struct job *j)
 {
     struct attempt *a = j->attempt;
     int64_t waited = clock_now().boot_us - a->exit_seen_boot_us;
-    if (j->state != JOB_ENDING || !a->exit_seen_boot_us || faults_exit_is_unexplained(j))
+    bool has_exited = j->state == JOB_ENDING && a->exit_seen_boot_us;
+    if (!has_exited || faults_exit_is_unexplained(j))
         return;
     bool superseded = recover_superseded(j);
-    if (!superseded &&
-        !gpus_placement_is_vacant(j->daemon, &a->place, j->id, a->exit_seen_boot_us) &&
-        waited <= CLEAR_WAIT_US)
+    if (!superseded && awaits_snapshot(j, waited))
         driver_workers_refresh_since(gpus_driver_workers(j->daemon), a->exit_seen_boot_us);
     else if (superseded || gpu_cleanup_poll(j, waited))
         clear(j);

@@ -22,6 +22,11 @@ _Static_assert(QOS_GRACE_MAX_US <= JOBDIR_GRACE_MAX_US,
 
 /* ---- the decision ---- */
 
+static bool is_cancelled(const struct job *j)
+{
+    return j->next_run == NEXT_RUN_NEVER;
+}
+
 /* A job whose submission cannot be read is not started a second time. */
 static struct stop_subject subject_of(const struct job *j)
 {
@@ -30,7 +35,7 @@ static struct stop_subject subject_of(const struct job *j)
     struct store *store = j->daemon->store;
     bool known = store_job_spec(store, j->id, &spec, NULL) == 0;
     (void)store_read_preempted(store, j->id, 0, &preempted, NULL); /* then none is excused */
-    return (struct stop_subject){ .cancelled = j->next_run == NEXT_RUN_NEVER,
+    return (struct stop_subject){ .cancelled = is_cancelled(j),
                                   .interactive = j->attached,
                                   .replica = job_is_replica(&j->facts),
                                   .no_requeue = !known || spec.no_requeue,
@@ -52,20 +57,30 @@ bool job_would_rerun(const struct job *j, const struct stop *s)
 
 bool job_runs_again(const struct job *j)
 {
-    if (j->next_run == NEXT_RUN_NEVER)
+    if (is_cancelled(j))
         return false;
-    return j->next_run != NEXT_RUN_BY_EXIT || j->attempt->requeue;
+    bool was_stopped_for_rerun = j->next_run != NEXT_RUN_BY_EXIT;
+    return was_stopped_for_rerun || j->attempt->requeue;
+}
+
+static bool is_requeued_or_retried(const struct job *j)
+{
+    return job_runs_again(j) || job_may_retry(j);
+}
+
+/* Judging by how the attempt ends, does the job get another with more GPU memory? */
+static bool expects_larger_size(const struct job *j)
+{
+    if (auto_sizing_may_replace_share(j))
+        return j->verdict == JOB_OOM || j->attempt->reported_gpu_oom;
+    return auto_sizing_may_rerun(j) && j->verdict != JOB_COMPLETED;
 }
 
 bool job_expects_rerun(const struct job *j)
 {
-    if (j->state != JOB_ENDING || j->next_run == NEXT_RUN_NEVER)
+    if (j->state != JOB_ENDING || is_cancelled(j))
         return false;
-    if (job_runs_again(j) || job_may_retry(j))
-        return true;
-    if (auto_sizing_may_replace_share(j))
-        return j->verdict == JOB_OOM || j->attempt->reported_gpu_oom;
-    return auto_sizing_may_rerun(j) && j->verdict != JOB_COMPLETED;
+    return is_requeued_or_retried(j) || expects_larger_size(j);
 }
 
 /* Changes what divvyd has decided at a stop, but never what somebody has asked for. */
@@ -147,7 +162,7 @@ static bool will_get_more_gpu_memory(const struct job *j)
 
 static bool announces_rerun(const struct job *j, enum stop_rule rule)
 {
-    if (job_runs_again(j) || job_may_retry(j))
+    if (is_requeued_or_retried(j))
         return true;
     return rule == STOP_GPU_SHARE && will_get_more_gpu_memory(j);
 }
@@ -213,10 +228,11 @@ int job_stop(struct job *j, const struct stop *s, const struct reason *why, stru
 /* It may be in a long grace period. That goes on if only its next run was cancelled. */
 static bool is_being_preempted(const struct job *j)
 {
-    if (j->state != JOB_ENDING || j->attempt->exit_seen_boot_us)
+    bool awaits_exit = j->state == JOB_ENDING && !j->attempt->exit_seen_boot_us;
+    if (!awaits_exit)
         return false;
-    return j->verdict == JOB_PREEMPTED ||
-           stop_final_state(j->attempt->stopped_by.rule) == JOB_PREEMPTED;
+    bool last_stop_preempts = stop_final_state(j->attempt->stopped_by.rule) == JOB_PREEMPTED;
+    return j->verdict == JOB_PREEMPTED || last_stop_preempts;
 }
 
 static struct jobdir_notice notice_of_qos(const struct qos *q)
@@ -249,7 +265,7 @@ enum jobdir_stop job_stop_request(const struct job *j, struct jobdir_notice *ret
     job_why(j, &why);
     add_sentence(&sentence, j, j->attempt->stopped_by.rule, &why);
     *ret_notice = notice_of(j);
-    ret_notice->job_cancelled = j->next_run == NEXT_RUN_NEVER;
+    ret_notice->job_cancelled = is_cancelled(j);
     text_fit(ret_notice->note, sizeof ret_notice->note, sentence.buf);
     if (is_being_preempted(j))
         return JOBDIR_STOP_PREEMPT;
@@ -277,7 +293,8 @@ void job_stop_settle(struct job *j, const struct job_exit *x)
     subject.ended_first = stop_came_too_late(s->rule, x);
     subject.never_ran = x->kind == EXIT_CANCELLED && !j->attempt->started_wall_us;
     struct stop_decision decision = stop_decide(s, &subject);
-    if (subject.ended_first && !decision.allowed) {
+    bool stop_is_void = subject.ended_first && !decision.allowed;
+    if (stop_is_void) {
         job_log(j, LOG_NOTE, "it had ended before the stop reached it, and keeps its result");
         forget_preemption(j);
         revise_rerun(j, NEXT_RUN_BY_EXIT);
@@ -372,7 +389,7 @@ int job_requeue(struct job *j, const char *who, struct err *e)
 {
     struct stop s = command_of(j, STOP_REQUEUE, who);
     struct reason why = { .count = 0 };
-    if (j->next_run == NEXT_RUN_NEVER)
+    if (is_cancelled(j))
         return err_set(e, -EBUSY, "job %s is ending for good, because it was cancelled",
                        job_label(&j->facts).text);
     if (!job_would_rerun(j, &s))
