@@ -167,9 +167,10 @@ static void sample(struct job *j, struct now now)
 static bool is_due(const struct job *j, struct now now)
 {
     const struct attempt *a = j->attempt;
-    if (j->state != JOB_RUNNING || j->tenant)
+    if (!job_is_under_way(j) || j->tenant)
         return false;
-    int64_t last_us = MAX_OF(a->ram ? a->ram->sampled_boot_us : 0, a->started_boot_us);
+    int64_t began_us = MAX_OF(a->placed_boot_us, a->started_boot_us);
+    int64_t last_us = MAX_OF(a->ram ? a->ram->sampled_boot_us : 0, began_us);
     return now.boot_us - last_us >= SAMPLE_EVERY_US;
 }
 
