@@ -136,6 +136,16 @@ def test_hold_release_and_cancel_an_array(busy, top):
     until(lambda: [job["id"] for job in busy.json("queue")["jobs"]] == [1, 2, 3], "only the array is cancelled")
 
 
+def test_a_running_job_can_be_held_for_its_next_run(busy, top):
+    window = top()
+    select(window, "half")
+    window.press("F7")
+    until(lambda: busy.show(2)["hold"], "the job is held")
+    assert busy.show(2)["state"] == "running"
+    busy.run("requeue", 2)
+    window.wait_for("^ 2 .* half .* held")
+
+
 def test_pages_logs_and_shell(busy, top):
     window = top(env=("SHELL=/bin/sh",))
     window.wait_for("^ 3 .* next")

@@ -26,8 +26,6 @@ static int check_row(const struct model *m, enum action a, const struct row *row
         return err_set(e, -EINVAL, "Process %" PRIu64 " is not a Divvy job.", row->item.id);
     if (!row->mine && !server_state_is_operator(&m->server))
         return err_set(e, -EACCES, "%s belongs to %s.", title.buf, row->cells[COLUMN_USER]);
-    if (a == ACTION_HOLD && !row->waiting)
-        return err_set(e, -EBUSY, "%s has started; only a waiting job can be held.", title.buf);
     if (a == ACTION_RELEASE && !row->held)
         return err_set(e, -EALREADY, "%s is not held.", title.buf);
     if ((a == ACTION_LOGS || a == ACTION_SHELL) && row->waiting)
