@@ -113,6 +113,31 @@ def test_actions_apply_to_one_task_or_to_the_whole_array(divvy, web, page):
     until(lambda: tasks("state") == ["cancelled"] * 3, "all tasks are cancelled")
 
 
+@pytest.fixture
+def long_grace_period(divvy):
+    divvy.configure("mode_hold: 0s\nkill_wait: 10m\n")
+    divvy.run("reload")
+
+
+def test_a_job_that_is_ending_for_a_requeue_can_be_held_and_cancelled(box, divvy, long_grace_period, web, page):
+    ready, saved = box.folder / "ready", box.folder / "saved"
+    saves = 'trap "" TERM; touch "$0"; until [ -e "$1" ]; do sleep 0.1; done'
+    job = running(divvy, "--", "sh", "-c", saves, ready, saved)
+    until(ready.exists, "the job ignores SIGTERM")
+    divvy.run("requeue", job)
+    page.go(f"#/job/{job}")
+    page.click("main button", "Hold")
+    until(lambda: divvy.show(job)["hold"], "the job is held")
+    page.click("main button", "Release")
+    until(lambda: not divvy.show(job)["hold"], "the job is released")
+    page.click("main button", "Cancel job")
+    page.click("dialog button", "Yes")
+    until(lambda: not divvy.show(job).get("runs_again"), "its next run is cancelled")
+    saved.touch()
+    ended = divvy.wait(job)
+    assert (ended["state"], ended["attempt"]) == ("cancelled", 1)
+
+
 def test_a_refused_action_shows_the_cause(divvy, web, page):
     job = divvy.submit("--hold", "--", "true")
     page.go(f"#/job/{job}")

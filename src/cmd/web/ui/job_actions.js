@@ -72,9 +72,10 @@ export function actionButtons(job, me, wholeArray) {
     return h('button', { onclick, disabled: !allowed, 'data-key': action }, t(action));
   };
   const action = job.hold ? 'release' : 'hold';
+  const waits = job.state === 'pending' || !!job.runs_again;
+  const permitted = job.hold !== 'operator' || me.operator;
   return [
-    job.state === 'pending' &&
-      button(action, () => send(action, job, wholeArray), job.hold !== 'operator' || me.operator),
-    button('cancel', () => confirmCancel(job, wholeArray), wholeArray || job.state !== 'ending'),
+    (waits || !!job.hold) && button(action, () => send(action, job, wholeArray), permitted),
+    button('cancel', () => confirmCancel(job, wholeArray), wholeArray || waits || job.state !== 'ending'),
   ];
 }
