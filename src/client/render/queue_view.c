@@ -532,6 +532,16 @@ static void rows_fields(struct table *t, const struct job_view *v)
     row(t, "changed by", v->changed_by);
 }
 
+/* The reason of a pending job names its hold. */
+static void row_later_hold(struct table *t, const struct job_view *v)
+{
+    if (!v->hold || v->state == JOB_PENDING || job_state_ended(v->state))
+        return;
+    row(t, "held",
+        v->hold == JOB_HOLD_OPERATOR ? "by an operator, if it returns to the queue"
+                                     : "if it returns to the queue");
+}
+
 static void row_preempted(struct table *t, const struct job_view *v, int64_t now_wall_us)
 {
     AUTO(text) struct text words = TEXT_INIT;
@@ -662,6 +672,7 @@ void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen
     screen_add(s, ret, state_colour(v->state), state_word(v));
     text_add(ret, "\n");
     row(&t, "reason", v->reason);
+    row_later_hold(&t, v);
     rows_request(&t, v);
     rows_fields(&t, v);
     row_needs(&t, v);

@@ -337,6 +337,14 @@ def test_filters_reach_a_requeued_job_that_is_saving_its_checkpoint(server):
     finish(job)
 
 
+def test_the_hold_of_a_running_job_is_shown(server):
+    job = job_in(server, "running")
+    job.do("hold {id}")
+    assert "held if it returns to the queue" in " ".join(server.divvy.run("show", job.id).stdout.split())
+    finish(job)
+    assert "returns to the queue" not in server.divvy.run("show", job.id).stdout
+
+
 def test_cancelling_the_next_run_leaves_the_grace_period_alone(server):
     job = job_in(server, "preempted")
     job.do("cancel --name tested --waiting", crashes=True)
