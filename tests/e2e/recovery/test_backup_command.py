@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import sqlite3
 
@@ -269,3 +270,13 @@ def test_a_kill_at_any_step_leaves_a_whole_database(box, divvy):
     killed_at("BACKUP_CLEARED", "restore", "--yes", copy)
     until(divvy.answers, "divvyd opens the old database again")
     assert divvy.show(newer + 1)["state"] == "pending"
+
+
+def test_a_restore_names_the_command_that_starts_a_personal_queue(box):
+    divvy = box.divvy
+    box.machine.up("rtx4090")
+    divvy.run("start")
+    copy = create(divvy)
+    divvy.run("stop")
+    program, *words = shlex.split(divvy.json("backup", "restore", "--yes", copy)["start_command"])
+    assert program == "divvy" and "Your personal queue has started" in divvy.run(*words).stdout

@@ -3,8 +3,10 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/parse/json_fields.h"
 #include "base/parse/shell_quote.h"
+#include "base/paths.h"
 #include "base/subprocess.h"
 #include "client/command/option_rows.h"
 #include "client/command/verb_table.h"
@@ -111,9 +113,13 @@ static char *start_command(const char *root)
         return text_dup("sudo systemctl start divvyd");
     if (text_same(root, "/"))
         return text_dup("sudo sh -c 'setsid divvyd >>/var/log/divvyd.log 2>&1 &'");
-    text_add(&t, "divvyd --root ");
+    bool personal = file_exists_under(root, PATH_PERSONAL_LOCK);
+    auto_free char *usual = client_root(NULL);
+    if (personal && text_same(root, usual))
+        return text_dup("divvy start");
+    text_add(&t, personal ? "divvy start --root " : "divvyd --root ");
     shell_quote_arg(&t, root);
-    text_add(&t, " &");
+    text_add(&t, personal ? "" : " &");
     return text_take(&t);
 }
 
