@@ -1,4 +1,5 @@
 """Programs of others, fetched by scripts/fetch-peers, on a simulated machine."""
+import fcntl
 import os
 import pathlib
 import shutil
@@ -6,14 +7,15 @@ import shutil
 import pytest
 
 import harness
-import hermetic
 import public_copy
 
 FETCHED = pathlib.Path(os.environ.get("DIVVY_PEERS") or harness.SOURCE / "build/peers").resolve()
-PEERS = pathlib.Path(hermetic.temporary_directory("dv-peers-"))
-if FETCHED.exists():  # llama.cpp is large, and no other user runs it
-    public_copy.copy(FETCHED, PEERS, "--exclude=./llama.cpp", ".")
-    (PEERS / "llama.cpp").symlink_to(FETCHED / "llama.cpp")
+PEERS = harness.SOURCE / "peers"  # test files that run in parallel share this copy
+with open(harness.SOURCE / "peers.lock", "w") as lock:
+    fcntl.flock(lock, fcntl.LOCK_EX)
+    if FETCHED.exists() and not PEERS.exists():  # llama.cpp is large, and no other user runs it
+        public_copy.copy(FETCHED, PEERS, "--exclude=./llama.cpp", ".")
+        (PEERS / "llama.cpp").symlink_to(FETCHED / "llama.cpp")
 
 
 def why_missing(name):
