@@ -142,10 +142,14 @@ def test_it_needs_no_space_for_temporary_files_on_another_disk(box, lib):
         harness.run("umount", "--lazy", full)
 
 
-@pytest.mark.parametrize("table, column, key", [("specs", "spec", "job_id"), ("jobs", "request", "id"), ("jobs", "facts", "id")])
+@pytest.mark.parametrize(
+    "table, column, key", [("specs", "spec", "job_id"), ("jobs", "request", "id"), ("jobs", "facts", "id")]
+)
 def test_an_unknown_field_is_not_damage(box, lib, table, column, key):
     with contextlib.closing(sqlite3.connect(lib / "divvy.db")) as db, db:
-        db.execute(f"UPDATE {table} SET {column} = json_set(iif({column} = '', '{{}}', {column}), '$.teleport', 1) WHERE {key} = 11")
+        db.execute(
+            f"UPDATE {table} SET {column} = json_set(iif({column} = '', '{{}}', {column}), '$.teleport', 1) WHERE {key} = 11"
+        )
     box.divvy.start()
     for words in ["show", 11], ["backup", "create", box.folder / "copy.db"]:
         said = " ".join(box.divvy.run(*words, check=False).stderr.split())
