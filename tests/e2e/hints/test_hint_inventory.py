@@ -22,6 +22,7 @@ ELSEWHERE = {
     "divvy run --keep-on-hangup": "jobs/test_resume.py",
     "divvy slurm conf": "slurm/test_slurm_diff.py",
     "divvy slurm": "slurm/test_slurm.py",
+    "divvy start --root": "recovery/test_backup_command.py",
     "divvy verify": "health/test_verify.py",
     "divvy web": "web/test_web_server.py",
     "export LD_LIBRARY_PATH": "admin/test_real_hosts.py",
