@@ -19,8 +19,8 @@
 
 /* Test migrations, one per schema version. */
 static const char *const history[] = {
-    "CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT);"
-    "CREATE TABLE songs (name TEXT); INSERT INTO songs VALUES ('one');",
+    ("CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT);"
+     "CREATE TABLE songs (name TEXT); INSERT INTO songs VALUES ('one');"),
     "ALTER TABLE songs ADD COLUMN year INTEGER; UPDATE songs SET year = 1965;",
     "CREATE TABLE singers (name TEXT); INSERT INTO no_such_table VALUES (1);",
 };
