@@ -24,16 +24,18 @@ static bool wants_slice(const struct fit_query *q, const struct gpu_model *model
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     if (q->request.kind != REQUEST_SLICES && q->request.kind != REQUEST_BY_SIZE)
         return false;
-    return request_fits(&q->request, model, fits) && fits[0].profile && fits[0].dominant_ppm < PPM;
+    if (!request_fits(&q->request, model, fits))
+        return false;
+    return fits[0].profile && fits[0].dominant_ppm < PPM;
 }
 
-static bool runs_on(const struct entry *e, const struct inventory *inv,
-                    const struct gpu_model *model)
+static bool runs_slice_job(const struct entry *e, const struct inventory *inv,
+                           const struct gpu_model *model)
 {
     const struct placement *p = &e->run->place;
     for (size_t i = 0; i < p->count; i++)
         if (has_model(inventory_gpu(inv, p->items[i].ordinal), model))
-            return true;
+            return wants_slice(e->group->query, model);
     return false;
 }
 
@@ -50,10 +52,11 @@ static size_t count_users(const struct sched *s, const struct inventory *inv,
         while (users.count < most && (g = heap_next_at_most(&q->waiting, INT64_MAX, &i)))
             map_put(&users, g->uid, g);
     }
-    for (const struct entry *e = s->runs; e && users.count < most; e = e->right)
-        if (!map_get(&users, e->group->uid) && runs_on(e, inv, model) &&
-            wants_slice(e->group->query, model))
+    for (const struct entry *e = s->runs; e && users.count < most; e = e->right) {
+        bool counted = map_get(&users, e->group->uid);
+        if (!counted && runs_slice_job(e, inv, model))
             map_put(&users, e->group->uid, e->group);
+    }
     return users.count;
 }
 
@@ -62,5 +65,7 @@ size_t equal_part_units(const struct sched *s, const struct inventory *inv,
 {
     size_t units = count_gpus(inv, model) * model->slices;
     size_t users = MAX_OF(count_users(s, inv, model, units), (size_t)1);
-    return (units + users - 1) / users;
+    size_t rounded_up = (units + users - 1) / users;
+    size_t excess = rounded_up * users - units;
+    return excess > model->slices ? rounded_up - 1 : rounded_up;
 }

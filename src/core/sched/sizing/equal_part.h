@@ -6,7 +6,8 @@
  * Held jobs do not count, and nothing is left for jobs that have not been submitted.
  *
  * A part is rounded up to whole compute units: three users on one A100 have three units each.
- * Rounding down leaves units idle, and jobs then end later than on whole GPUs.
+ * Always rounding down leaves units idle, and jobs then end later than on whole GPUs. A part is
+ * rounded down only if the parts would otherwise exceed the server by more than one GPU.
  */
 #ifndef DIVVY_CORE_SCHED_SIZING_EQUAL_PART_H
 #define DIVVY_CORE_SCHED_SIZING_EQUAL_PART_H

@@ -410,6 +410,21 @@ static void users_who_wait_together_get_equal_parts(void **state)
     }
 }
 
+static void twenty_users_on_four_gpus_all_start(void **state)
+{
+    enum { USERS = 20 };
+    (void)state;
+    begin(4);
+    for (uid_t user = 0; user < USERS; user++) {
+        struct sched_job job = job_of(1 + user, ALICE, HOUR, ask_mem(8));
+        job.uid += user;
+        enqueue(job);
+    }
+    cycle();
+    for (uint64_t id = 1; id <= USERS; id++)
+        assert_string_not_equal(held_by(id), "nothing");
+}
+
 static void the_users_of_one_account_count_singly(void **state)
 {
     (void)state;
@@ -839,6 +854,7 @@ int main(void)
         TEST(the_size_follows_the_room),
         TEST(a_backlog_gets_halves),
         TEST(users_who_wait_together_get_equal_parts),
+        TEST(twenty_users_on_four_gpus_all_start),
         TEST(the_users_of_one_account_count_singly),
         TEST(the_users_of_running_slices_count),
         TEST(the_tasks_of_a_job_divide_its_part),
