@@ -93,7 +93,7 @@ def booking_beside_a_job_in_overtime(lab: Lab) -> None:
 @scene("setup share", "rtx4090:4", needs="memory controller", ram_mib=4096)
 def job_above_its_default_ram(lab: Lab) -> None:
     """Its default is a quarter. The newcomer fits beside that, but not beside what the job uses."""
-    lab.started(lab.submit("train", gpus=1, limit=HOUR, ram_mib=1300))
+    lab.started(lab.submit("train", gpus=1, limit=HOUR, ram_mib=1400))
     lab.pause(LATE)
     lab.submit("newcomer", BEN, gpus=3, limit=HOUR, mem_mib=2750, ram_mib=2740, seconds=6)
     lab.pause(16)
