@@ -16,7 +16,7 @@ import shutil
 import subprocess
 
 import real_nvml
-from harness import ENDED, PROGRAMS, SOURCE, Box, Failed, run, until
+from harness import ENDED, PROGRAMS, SOURCE, Box, Failed, run, until, write_program
 from host import has, require
 
 NOT_ALL_PROVED = 17
@@ -118,8 +118,7 @@ class Server:
             self.init.communicate()
 
     def install(self, program: str, script: str) -> None:
-        (self.folder / "bin" / program).write_text(f"#!/bin/sh\n{script}\n")
-        (self.folder / "bin" / program).chmod(0o755)
+        write_program(self.folder / "bin" / program, f"#!/bin/sh\n{script}\n")
 
     def shell(self, command: str, user: str = "", check: bool = True, **more) -> "subprocess.CompletedProcess[str]":
         """Runs a command line as root, or as a user who has just logged in."""

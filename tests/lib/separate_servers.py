@@ -33,8 +33,7 @@ class Servers(contextlib.ExitStack):
     def install(self, name, text):
         path = self.folder / name
         path.parent.mkdir(exist_ok=True)
-        path.write_text(text)
-        path.chmod(0o755)
+        harness.write_program(path, text)
         return path
 
     def add(self, name, gpus="rtx4090", settings=""):

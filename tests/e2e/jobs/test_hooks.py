@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from harness import PATIENCE, PROGRAMS, until
+from harness import PATIENCE, PROGRAMS, until, write_program
 
 
 @pytest.fixture
@@ -18,8 +18,7 @@ def hooks(box, machine):
         text = f"mode_hold: 0s\nprolog_time: {limit}\ncards: {{default: {{pool: queue, mode: auto}}}}\n"
         for name, script in scripts.items():
             path = box.hooks / name
-            path.write_text("#!/bin/sh\n" + script + "\n")
-            path.chmod(0o755)
+            write_program(path, "#!/bin/sh\n" + script + "\n")
             text += f"{name}: {path}\n"
         box.divvy.configure(text + config)
         box.divvy.start()

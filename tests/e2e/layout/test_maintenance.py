@@ -316,8 +316,7 @@ def test_an_upgrade_is_told_in_all_its_parts(box, told):
 def test_a_fabric_manager_of_another_version_keeps_the_cards_out(box, told):
     manager = box.machine.folder / "root/usr/bin/nv-fabricmanager"
     manager.parent.mkdir(parents=True, exist_ok=True)
-    manager.write_text("#!/bin/sh\necho 'Fabric Manager version is : 535.104.05'\n")
-    manager.chmod(0o755)
+    harness.write_program(manager, "#!/bin/sh\necho 'Fabric Manager version is : 535.104.05'\n")
     apply(box, KEPT)
     before = places(box)
     box.divvy.run("maintenance", "begin")
@@ -325,7 +324,7 @@ def test_a_fabric_manager_of_another_version_keeps_the_cards_out(box, told):
     done = box.divvy.run("maintenance", "end", check=False)
     assert done.returncode == 1 and "535.104.05" in done.stderr and phase(box) == "away"
     assert f"fabric manager does not match driver version {DRIVER}" in done.stderr
-    manager.write_text(f"#!/bin/sh\necho 'Fabric Manager version is : {DRIVER}'\n")
+    harness.write_program(manager, f"#!/bin/sh\necho 'Fabric Manager version is : {DRIVER}'\n")
     box.divvy.run("maintenance", "end")
     assert places(box) == before
     job = box.divvy.submit("--slice", "3g.40gb", "-o", "/dev/null", "--", "true")
