@@ -305,7 +305,7 @@ class Lab:
         def listed() -> int:
             jobs = self.box.divvy.ask("GET", "/v1/jobs?state=all")[1]["jobs"]
             return next((one["id"] for one in jobs if one["name"] == job.name), 0)
-        self.wait(lambda: client.poll() is not None or listed())
+        self.wait(lambda: client.poll() not in (None, 0) or listed())  # a cached list can be older than a short job
         job.id = listed()
         job.refusal = "" if job.id else f"divvy run ended with {client.poll()}"
 
