@@ -6,6 +6,8 @@
 
 #include "base/text.h"
 
+#define SYMBOLS "|&<>;"
+
 static bool is_option(const char *word)
 {
     return word[0] == '-' && word[strspn(word, "-")];
@@ -37,13 +39,32 @@ static bool may_be_value(const char *word, const char *symbol, char next)
     return word[1] ? isdigit((unsigned char)word[1]) : next == '-';
 }
 
+/* As in "a|tee", but not in a'|'b. */
+static bool has_inner_symbol(const char *word)
+{
+    char quote = '\0';
+    for (const char *p = word; *p; p++) {
+        if (*p == '\\' && quote != '\'' && p[1])
+            p++;
+        else if (*p == quote)
+            quote = '\0';
+        else if (!quote && strchr("'\"", *p))
+            quote = *p;
+        else if (!quote && strchr(SYMBOLS, *p))
+            return true;
+    }
+    return false;
+}
+
 enum shell_syntax shell_syntax_of(const char *word, char *const *before, size_t count, char next)
 {
     size_t len = strlen(word);
     const char *symbol = word + (isdigit((unsigned char)word[0]) != 0); /* "2>log" */
-    bool leading = *symbol && strchr("|&<>;", *symbol);
+    bool leading = *symbol && strchr(SYMBOLS, *symbol);
     bool trailing = len > 1 && word[len - 1] == ';' && word[len - 2] != '\\';
-    if ((!leading && !trailing) || (text_same(word, ";") && in_exec_action(before, count)))
+    if (!leading && !trailing)
+        return has_inner_symbol(word) ? SHELL_SYNTAX_POSSIBLE : SHELL_SYNTAX_NONE;
+    if (text_same(word, ";") && in_exec_action(before, count))
         return SHELL_SYNTAX_NONE;
     bool after_option = count && is_option(before[count - 1]);
     bool possible;

@@ -2,7 +2,7 @@
  * shell_operator_check.h - detects shell operators in a command that no shell will run.
  *
  * The words of a batch line are passed to the program unchanged. "a > b" cannot do what its author
- * meant, "find -exec cat {} ;" does, and "cut -d | -f2" probably does.
+ * meant, "find -exec cat {} ;" does, and "cut -d | -f2" probably does. "a|b" may be either.
  */
 #ifndef DIVVY_CONFIG_SHELL_OPERATOR_CHECK_H
 #define DIVVY_CONFIG_SHELL_OPERATOR_CHECK_H

@@ -150,20 +150,23 @@ static void typography_is_rejected_and_operators_need_a_shell(void **state)
         assert_true(o.needs_shell);
         assert_string_equal(o.command, shell[i]);
     }
-    static const char *const words = "find . -name 'a;' -exec cat {} \\; '|' \"a > b\" ä–b x2";
+    static const char *const words =
+        "find . -name 'a;' -exec cat {} \\; '|' \"a > b\" ä–b x2 a'|'b a\\&b \"\\\"|\"";
     AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
     assert_int_equal(script_split_args("jobs", 1, words, strlen(words), &o, &e), 0);
-    assert_int_equal(o.count, 12);
+    assert_int_equal(o.count, 15);
     assert_null(o.warning);
 }
 
 static void an_ambiguous_word_is_accepted_with_a_warning(void **state)
 {
     (void)state;
-    static const char *const lines[] = { "cut -d | -f2", "cut -d ; f",    "cut -d; f",
-                                         "cut -d > -f2", "sed -e p; f",   "a <eos>",
-                                         "a >=1.2",      "a 1;2;3",       "a --min >0.5",
-                                         "a ‘x’",        "a 10\xc2\xa0km" };
+    static const char *const lines[] = { "cut -d | -f2",  "cut -d ; f",       "cut -d; f",
+                                         "cut -d > -f2",  "sed -e p; f",      "a <eos>",
+                                         "a >=1.2",       "a 1;2;3",          "a --min >0.5",
+                                         "a|tee log",     "a;python eval.py", "a x>log",
+                                         "a&&b",          "a 'x'|b",          "a ‘x’",
+                                         "a 10\xc2\xa0km" };
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
         assert_int_equal(script_split_args("jobs", 7, lines[i], strlen(lines[i]), &o, NULL), 0);
