@@ -5,6 +5,7 @@
 
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/strv.h"
 #include "client/command/cluster.h"
 #include "core/job/job_params.h"
 #include "host/snapshot/file_kind.h"
@@ -12,6 +13,8 @@
 #include "host/snapshot/freeze/preload.h"
 #include "host/snapshot/freeze/table.h"
 
+#define NAMED_MAX 8 /* files that are not frozen */
+#define EXAMINED_TASKS_MAX 1000
 #define WORD_SEPARATORS " \t\n,;=&|<>()'\""
 
 static char *path_in(const char *cwd, const char *name)
@@ -92,21 +95,37 @@ static bool is_unfrozen_source(const struct job_snapshot *s, const char *path)
         return false;
     if (file_kind_of(relative) != FILE_DATA)
         return true;
-    bool is_tracked = manifest_find(&s->project.watched, relative);
-    return is_tracked && (text_same(strrchr(relative, '.'), ".json") || has_shebang(path));
+    bool is_watched = manifest_find(&s->project.watched, relative);
+    return is_watched && (text_same(strrchr(relative, '.'), ".json") || has_shebang(path));
+}
+
+static const char *why_unfrozen(const struct job_snapshot *s, const char *path)
+{
+    auto_free char *relative = frozen_relative_path(s->dir, path);
+    if (relative && file_kind_of(relative) == FILE_SETTINGS)
+        return "a setting is frozen if git tracks it, or a script or setting beside it, unless "
+               "git ignores it";
+    return "--freeze copies only the project's Python, shell and configuration files, unless git "
+           "ignores them";
 }
 
 static void warn_of_word(struct job_snapshot *s, const char *cwd, const char *word)
 {
     auto_free char *path = path_in(cwd, word);
-    if (s->warned || !word[0] || !is_unfrozen_source(s, path))
+    size_t count = strv_count(s->unfrozen);
+    for (size_t i = 0; i < count; i++)
+        if (text_same(s->unfrozen[i], path))
+            return;
+    if (count > NAMED_MAX || !word[0] || !is_unfrozen_source(s, path))
         return;
+    strv_add(&s->unfrozen, path);
     auto_free char *name = text_dup(word);
     text_make_printable(name);
-    subcommand_note("%s is not frozen, so later edits reach the job; --freeze copies only the "
-                    "project's Python, shell and configuration files, unless git ignores them",
-                    name);
-    s->warned = true;
+    if (count == NAMED_MAX)
+        subcommand_note("%s and possibly other files in the command are not frozen either", name);
+    else
+        subcommand_note("%s is not frozen, so later edits reach the job; %s", name,
+                        why_unfrozen(s, path));
 }
 
 static void warn_of_words(struct job_snapshot *s, const char *cwd, const char *text)
@@ -117,15 +136,46 @@ static void warn_of_words(struct job_snapshot *s, const char *cwd, const char *t
 }
 
 /* A batch script itself is submitted with the job. */
-static void warn_of_unfrozen_source(struct job_snapshot *s, const struct job_spec *spec)
+static void warn_of_unfrozen_source(struct job_snapshot *s, const struct job_command *job,
+                                    const char *params)
 {
-    auto_json json_t *values = job_params_values(spec->params, 0);
-    AUTO(task_command) struct job_command first = job_params_command(&spec->command, values);
-    for (char **word = first.argv + (spec->script != NULL); *word; word++) {
-        warn_of_word(s, spec->cwd, *word);
-        warn_of_words(s, spec->cwd, *word);
+    int tasks = params ? job_params_count(params, NULL) : 1;
+    for (int i = 0; i == 0 || (i < tasks && i < EXAMINED_TASKS_MAX); i++) {
+        auto_json json_t *values = job_params_values(params, (uint32_t)i);
+        for (char **word = job->argv + (job->script != NULL); *word; word++) {
+            auto_free char *expanded = job_params_expand(*word, values);
+            if (i > 0 && text_same(expanded, *word))
+                continue;
+            warn_of_word(s, job->cwd, expanded);
+            warn_of_words(s, job->cwd, expanded);
+        }
     }
-    warn_of_words(s, spec->cwd, spec->params);
+    warn_of_words(s, job->cwd, params);
+}
+
+/* Returns the parameters as a submission has them, or NULL. Caller frees. */
+static char *parameter_lists(const struct job_view *v)
+{
+    struct text lists = TEXT_INIT;
+    const char *name;
+    json_t *list;
+    json_object_foreach(json_object_get(v->json, "params"), name, list)
+        text_addf(&lists, "%s%s=%s", lists.len ? "\n" : "", name, json_string_value(list));
+    return lists.len ? text_take(&lists) : NULL;
+}
+
+static void warn_of_copy(struct job_snapshot *s, const struct job_view *v, const json_t *change)
+{
+    const json_t *corrected = json_object_get(change, "argv");
+    char **argv = NULL;
+    for (size_t i = 0; i < json_array_size(corrected); i++)
+        strv_add(&argv, json_string_value(json_array_get(corrected, i)));
+    struct job_command job =
+        argv ? (struct job_command){ .argv = argv, .cwd = v->cwd } : v->command;
+    auto_free char *params = parameter_lists(v);
+    if (job.argv)
+        warn_of_unfrozen_source(s, &job, params);
+    strv_free(argv);
 }
 
 /* ---- submission ---- */
@@ -160,7 +210,7 @@ int job_freeze_apply(const struct session *session, struct job_snapshot *s, stru
             e, -EINVAL,
             "--freeze: %.200s is outside the project %.200s; submit each project's jobs separately",
             spec->cwd, s->project.root);
-    warn_of_unfrozen_source(s, spec);
+    warn_of_unfrozen_source(s, &spec->command, spec->params);
     free((char *)spec->freeze);
     spec->freeze = text_dup(s->dir);
     return 0;
@@ -171,10 +221,12 @@ int job_freeze_renew(const struct session *session, struct job_snapshot *s,
 {
     auto_free char *project = v->freeze ? frozen_project_of(v->freeze) : text_dup(v->cwd);
     int r = create(session, s, project, e);
-    if (r == 0)
-        json_put(change, "snapshot",
-                 json_pack("{ss*sssb}", "from", v->freeze, "to", s->dir, "freeze", true));
-    return r;
+    if (r < 0)
+        return r;
+    warn_of_copy(s, v, change);
+    json_put(change, "snapshot",
+             json_pack("{ss*sssb}", "from", v->freeze, "to", s->dir, "freeze", true));
+    return 0;
 }
 
 int job_freeze_inherit(const struct session *session, struct job_spec *spec, struct err *e)

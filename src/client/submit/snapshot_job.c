@@ -336,5 +336,6 @@ void job_snapshot_note_copy(const struct job_snapshot *s, const struct job_comma
 void job_snapshot_done(struct job_snapshot *s)
 {
     free(take_ptr(s->dir));
+    strv_free(take_ptr(s->unfrozen));
     project_files_done(&s->project);
 }

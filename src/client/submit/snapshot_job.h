@@ -17,7 +17,8 @@
 struct job_snapshot {
     char *dir; /* NULL: not created yet */
     struct project_files project;
-    bool warned; /* of a file that later edits can still change */
+    bool warned;     /* --snapshot: of a path that leads to the working copy */
+    char **unfrozen; /* --freeze: the files that were named as not frozen */
 };
 
 /* Says on standard error where a new snapshot is. Errors begin with "--snapshot". */

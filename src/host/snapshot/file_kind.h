@@ -20,7 +20,7 @@ enum file_kind {
 enum file_kind file_kind_of(const char *path);
 /* True for the kinds that --freeze copies. */
 bool file_kind_is_freezable(enum file_kind kind);
-/* Appends the patterns of all source files to a string vector. */
+/* Appends patterns to a string vector. They match all source files, and some JSON that is data. */
 void file_kind_add_patterns(char ***patterns);
 
 /* True for a file that keeps a directory such as data/ in git, or describes it. */

@@ -140,7 +140,7 @@ static void freeze_or_watch(struct project_files *p, struct freeze_selection *se
                             const char *path, const struct stat *st, bool tracked)
 {
     const char *name = path + strlen(p->parent) + 1;
-    bool selected = freeze_selects(selection, path + strlen(selection->repository) + 1, tracked);
+    bool selected = freeze_selects(selection, name, tracked);
     if (tracked)
         add_package(p, name);
     if (selected && S_ISREG(st->st_mode))
@@ -154,7 +154,7 @@ static int add_repository(struct project_files *p, const char *dir, char ***repo
                           struct err *e)
 {
     AUTO(text) struct text paths = TEXT_INIT, placeholders = TEXT_INIT;
-    AUTO(freeze_selection) struct freeze_selection selection = { .repository = dir };
+    AUTO(freeze_selection) struct freeze_selection selection = { 0 };
     size_t untracked = 0;
     int r = list_repository(dir, &paths, &untracked, e);
     for (size_t at = 0; r == 0 && at < paths.len; at += strlen(paths.buf + at) + 1) {

@@ -151,7 +151,7 @@ def test_settings_among_results_are_not_frozen(project):
     project.write({**dict.fromkeys(settings, "submitted "), "model/weights.bin": "", "trials/README.md": ""})
     job = project.hold("--", "sh", "evaluate.sh")
     project.write(dict.fromkeys(settings, "current "))
-    assert project.finish(job) == "current submitted submitted submitted "
+    assert project.finish(job) == "current current submitted submitted "
 
 
 def test_a_program_with_address_sanitizer_starts(project):

@@ -1,11 +1,11 @@
 /*
- * selection.h - chooses the files of one git repository that --freeze copies.
+ * selection.h - chooses the files of a git project that --freeze copies. No I/O.
  *
- * These are its Python, shell and configuration files. Untracked configuration that lies among other
- * kinds of files is left out: model/config.json beside the weights is a result of an earlier job.
+ * These are its scripts and its tracked settings. An untracked setting counts only at the project's
+ * top, or beside a tracked script or setting: elsewhere, as in runs/best.yaml, it may be a result.
  *
- *     AUTO(freeze_selection) struct freeze_selection s = { .repository = "/home/a/net" };
- *     freeze_selects(&s, "train.py", true);   // all tracked files first
+ *     AUTO(freeze_selection) struct freeze_selection s = { 0 };
+ *     freeze_selects(&s, "train.py", true);   // all tracked files of a repository first
  */
 #ifndef DIVVY_HOST_SNAPSHOT_FREEZE_SELECTION_H
 #define DIVVY_HOST_SNAPSHOT_FREEZE_SELECTION_H
@@ -15,11 +15,10 @@
 #include "base/map.h"
 
 struct freeze_selection {
-    const char *repository; /* borrowed */
-    struct map directories; /* whether each holds source, once that is known */
+    struct map source_directories; /* those with a tracked script or setting; owns its names */
 };
 
-/* `path` is below the repository. May read the file's directory. */
+/* `path` is below the project. */
 bool freeze_selects(struct freeze_selection *s, const char *path, bool tracked);
 void freeze_selection_done(struct freeze_selection *s);
 
