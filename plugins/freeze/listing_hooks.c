@@ -2,6 +2,7 @@
  * Directory listings. They omit the project's snapshots, so that a job that searches, copies or cleans
  * its project gets what it gets in a shell. For a program that reads copies, a listing ends with the
  * frozen scripts that the user has removed, as by git checkout; Python finds modules that way.
+ * It also omits a package that has replaced such a module, since Python would prefer the package.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -65,9 +66,32 @@ __attribute__((noinline)) static bool is_top_directory(DIR *listing)
     return is_top;
 }
 
+__attribute__((noinline)) static bool is_later_package(int at, const char *name)
+{
+    char init[PATH_MAX];
+    struct project_path p;
+    int saved = errno;
+    bool is_later = FORMAT_PATH(init, "%s/__init__.py", name) && direct_exists(at, init) &&
+                    !project_path_find(at, init, false, &p);
+    errno = saved;
+    return is_later;
+}
+
+static bool replaces_module(DIR *listing, const struct dirent *entry)
+{
+    char module[NAME_MAX + sizeof ".py"];
+    if (!frozen.reads_copies || entry->d_type == DT_REG)
+        return false;
+    (void)snprintf(module, sizeof module, "%.*s.py", NAME_MAX, entry->d_name); /* it fits */
+    return version_is_only_copy(dirfd(listing), module, USE_LISTING) &&
+           is_later_package(dirfd(listing), entry->d_name);
+}
+
 static bool is_hidden(DIR *listing, const struct dirent *entry)
 {
-    return strcmp(entry->d_name, SNAPSHOT_DIRECTORY) == 0 && is_top_directory(listing);
+    if (strcmp(entry->d_name, SNAPSHOT_DIRECTORY) == 0)
+        return is_top_directory(listing);
+    return replaces_module(listing, entry);
 }
 
 static struct dirent *next_entry(DIR *listing, struct dirent *(*read_fn)(DIR *))
@@ -75,7 +99,7 @@ static struct dirent *next_entry(DIR *listing, struct dirent *(*read_fn)(DIR *))
     struct dirent *entry = read_fn(listing);
     if (!frozen.entries)
         return entry;
-    if (entry && is_hidden(listing, entry))
+    while (entry && is_hidden(listing, entry))
         entry = read_fn(listing);
     int saved = errno;
     if (!entry)

@@ -113,11 +113,34 @@ static bool find_copy(const struct project_path *p, char copy[PATH_MAX])
     return state_of(copy, p->entry) == UNCHANGED;
 }
 
+/*
+ * Python asks for the status of a module, and then reads its .pyc file, perhaps instead of the source.
+ * Another thread can overwrite this entry, and the module then counts as unread.
+ */
+static _Atomic(const struct freeze_entry *) last_status;
+
+/* `path` may be __pycache__/model.cpython-312.pyc, and the last status that of the copy of model.py. */
+static void report_cached_module(const char *path)
+{
+    const struct freeze_entry *entry = atomic_exchange(&last_status, NULL);
+    if (!entry || !path)
+        return;
+    const char *name = freeze_last_component(path), *suffix = strrchr(name, '.');
+    uint64_t stem = hash_add(HASH_INIT, name, strcspn(name, "."));
+    if (suffix && strcmp(suffix, ".pyc") == 0 &&
+        hash_add(stem, ".py", strlen(".py")) == entry->name_hash)
+        frozen_report(entry, FREEZE_READ_SUBMITTED);
+}
+
 static void report_use_of_changed(const struct freeze_entry *entry, unsigned use, bool got_copy)
 {
-    if (got_copy) /* also for its status, since Python may then read only the .pyc */
+    if (got_copy && use & USE_STATUS)
+        atomic_store(&last_status, entry);
+    if (!(use & USE_READ))
+        return;
+    if (got_copy)
         frozen_report(entry, FREEZE_READ_SUBMITTED);
-    else if (use & USE_READ && !frozen_was_reported(entry, FREEZE_WROTE))
+    else if (!frozen_was_reported(entry, FREEZE_WROTE))
         frozen_report(entry, FREEZE_READ_CURRENT);
 }
 
@@ -162,6 +185,8 @@ bool version_choose(int at, const char **path, unsigned use, char copy[PATH_MAX]
     int saved = errno;
     if (!frozen.entries)
         return true;
+    if (use & (USE_READ | USE_STATUS))
+        report_cached_module(*path);
     if (may_have_entry(at, *path, use) && !choose(at, path, use, copy))
         return false;
     errno = saved;

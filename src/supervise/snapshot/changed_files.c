@@ -87,8 +87,8 @@ char *changed_files_note(const struct jobdir_spec *s)
         return NULL;
     for (size_t i = 0; names[i]; i++)
         text_addf(&t, "%s%s", i ? ", " : "", names[i]);
-    text_addf(&t, " changed after this job was submitted, and the job uses the new version%s",
-              names[1] ? "s" : "");
+    text_addf(&t, " changed after this job was submitted, and the job %s the new version%s",
+              s->job.freeze ? "can read only" : "uses", names[1] ? "s" : "");
     text_addf(&t, "; %s", advice(s));
     strv_free(names);
     text_make_printable(t.buf);

@@ -44,6 +44,10 @@ static const struct {
     [FOUND_READ_SUBMITTED] = { "the job saw the submitted version of files that were changed or "
                                "removed since",
                                JOB_NOTE_ADVICE },
+    [FOUND_NEW_MODULE] = { "these Python modules are new since the submission and not frozen, so "
+                           "the job "
+                           "may have imported them together with its frozen code",
+                           JOB_NOTE_ADVICE },
     [FOUND_WRITTEN] = { "the job wrote or removed these files, so they are no longer frozen",
                         JOB_NOTE_DETAIL },
     [FOUND_UNREAD_FROZEN] = { "these frozen files were changed or removed after the submission, "

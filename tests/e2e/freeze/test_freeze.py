@@ -208,7 +208,7 @@ def test_source_that_is_not_frozen_is_named(divvy, project):
     first, last = project.finish(job).splitlines()
     assert first.startswith("divvy: kernel.cu changed") and last == "newer"
     assert "kernel.cu" in project.advice(job) and "notes.md" not in project.advice(job)
-    assert "not frozen: later.py, train/__init__.py, notes.md" in divvy.notes(job)
+    assert "not frozen: later.py, notes.md" in divvy.notes(job) and "train/__init__.py" in project.advice(job)
 
 
 @slow

@@ -8,6 +8,7 @@
 #include "host/snapshot/freeze/table.h"
 
 #define NAMES_MAX 8
+#define PACKAGE_FILE "/__init__.py"
 #define TABLE_BYTES_MAX (64u << 20)
 
 struct survey {
@@ -48,38 +49,62 @@ static void examine_file(const struct survey *s, const struct manifest_entry *fi
         add(s, freeze_is_copied_file(entry) ? FOUND_UNREAD_FROZEN : FOUND_NOT_FROZEN, file->path);
 }
 
-static void examine_unlisted(const struct survey *s, const char *relative)
+static bool is_new(const struct survey *s, const char *relative)
 {
     struct stat st;
     if (manifest_find(&s->snapshot->copies, relative) ||
         manifest_find(&s->snapshot->watched, relative))
-        return;
+        return false;
     auto_free char *path = text_fmt("%s/%s", s->snapshot->project, relative);
-    if (lstat(path, &st) == 0 && manifest_time_ns(st.st_ctim) / 1000 > s->submit_wall_us)
-        add(s, FOUND_NOT_FROZEN, relative);
+    return lstat(path, &st) == 0 && manifest_time_ns(st.st_ctim) / 1000 > s->submit_wall_us;
 }
 
-/* Directories without copies hold data and results, and are not searched. */
+static bool has_copy(const struct survey *s, const char *start, const char *end)
+{
+    auto_free char *path = text_fmt("%s%s", start, end);
+    return manifest_find(&s->snapshot->copies, path) != NULL;
+}
+
+static void examine_source(const struct survey *s, const char *relative, bool is_in_package)
+{
+    bool is_module = is_in_package && text_same(strrchr(relative, '.'), ".py");
+    if (is_new(s, relative))
+        add(s, is_module ? FOUND_NEW_MODULE : FOUND_NOT_FROZEN, relative);
+}
+
+static bool may_be_imported(const struct survey *s, const char *package, bool is_in_package)
+{
+    if (!has_copy(s, package, ".py"))
+        return is_in_package;
+    /* Python prefers net/ to net.py. The library hides net/ only if net.py was removed. */
+    auto_free char *module = text_fmt("/%s.py", package);
+    return file_exists_under(s->snapshot->project, module);
+}
+
+static void examine_package(const struct survey *s, const char *relative, bool is_in_package)
+{
+    auto_free char *init = text_fmt("%s" PACKAGE_FILE, relative);
+    if (may_be_imported(s, relative, is_in_package) && is_new(s, init))
+        add(s, FOUND_NEW_MODULE, init);
+}
+
+/*
+ * Some packages import every module of their directory. Directories without copies hold data and
+ * results, and are not searched.
+ */
 static void examine_directory(const struct survey *s, const char *directory)
 {
     auto_free char *path = text_fmt("%s/%s", s->snapshot->project, directory);
     auto_dir DIR *listing = opendir(path);
+    bool is_package = has_copy(s, directory, PACKAGE_FILE);
     for (const struct dirent *entry; listing && (entry = readdir(listing));) {
         auto_free char *relative =
             text_fmt("%s%s%s", directory, directory[0] ? "/" : "", entry->d_name);
         if (file_kind_is_freezable(file_kind_of(relative)))
-            examine_unlisted(s, relative);
+            examine_source(s, relative, is_package);
+        else if (entry->d_name[0] != '.')
+            examine_package(s, relative, is_package);
     }
-}
-
-/* Python prefers a later package net/ to the frozen module net.py. */
-static void examine_namesake(const struct survey *s, const char *module)
-{
-    const char *suffix = strrchr(module, '.');
-    if (!text_same(suffix, ".py"))
-        return;
-    auto_free char *package = text_fmt("%.*s/__init__.py", (int)(suffix - module), module);
-    examine_unlisted(s, package);
 }
 
 static void examine_project(const struct survey *s)
@@ -90,8 +115,6 @@ static void examine_project(const struct survey *s)
         examine_file(s, copies->entries[i]);
         if (copies->entries[i]->size == MANIFEST_DIRECTORY)
             examine_directory(s, copies->entries[i]->path);
-        else
-            examine_namesake(s, copies->entries[i]->path);
     }
     for (size_t i = 0; i < watched->count; i++)
         if (watched->entries[i]->size != MANIFEST_DIRECTORY)

@@ -15,6 +15,7 @@ enum frozen_finding {
     FOUND_KEPT_EDIT,
     FOUND_READ_CURRENT,
     FOUND_READ_SUBMITTED,
+    FOUND_NEW_MODULE,    /* Python that an import can find without a change to frozen code */
     FOUND_WRITTEN,       /* unfrozen, without a later edit to keep */
     FOUND_UNREAD_FROZEN, /* changed, and no read was seen */
     FOUND_NOT_FROZEN,    /* the same for a file without a copy, or new source beside the copies */
