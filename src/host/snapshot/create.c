@@ -55,6 +55,8 @@ static uint64_t hash_list(uint64_t hash, const struct manifest *m)
 static int hash_files(const struct project_files *p, uint64_t *ret, struct err *e)
 {
     uint64_t hash = hash_add(HASH_INIT, p->root, strlen(p->root)); /* links are absolute */
+    if (p->commit)
+        hash = hash_add(hash, p->commit, strlen(p->commit));
     for (size_t i = 0; i < p->files.count; i++) {
         const struct manifest_entry *entry = p->files.entries[i];
         auto_free char *data = NULL;
@@ -137,6 +139,8 @@ static int flush_copies(const struct project_files *p, const char *dir, struct e
 static int write_frozen_lists(const struct project_files *p, const char *dir, int fd, struct err *e)
 {
     int r = frozen_write_checksum(dir, &p->files, e);
+    if (r == 0 && p->commit)
+        r = file_replace(fd, FROZEN_COMMIT, p->commit, strlen(p->commit), 0600, e);
     if (r == 0)
         r = manifest_write(fd, FROZEN_WATCHED_LIST, &p->watched, e);
     return r < 0 ? r : manifest_write(fd, FROZEN_PACKAGE_LIST, &p->packages, e);

@@ -1,9 +1,9 @@
 /*
  * create.h - copies a project's files into a snapshot (manifest.h).
  *
- * The ID is a hash of the files, so submissions of an unchanged project share one snapshot. It is
- * built under another name, flushed and then renamed, so it is either complete or absent, also after
- * a power failure.
+ * The ID is a hash of the files, and for --freeze also of the commit, so submissions of an unchanged
+ * project share one snapshot. It is built under another name, flushed and then renamed, so it is
+ * either complete or absent, also after a power failure.
  */
 #ifndef DIVVY_HOST_SNAPSHOT_CREATE_H
 #define DIVVY_HOST_SNAPSHOT_CREATE_H

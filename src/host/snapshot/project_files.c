@@ -25,9 +25,9 @@ static const char *const not_sources[] = { ":(exclude,glob)**/.hydra/**",
                                            ":(exclude,glob)**/hparams.yaml" };
 
 /* A git hook's variables would name its repository in each submodule too. */
-static char **git_environment(void)
+static char **git_environment(char *const *variables)
 {
-    char **env = strv_copy(environ);
+    char **env = strv_copy(variables);
     environment_remove_prefix(env, "GIT_DIR=");
     environment_remove_prefix(env, "GIT_WORK_TREE=");
     environment_remove_prefix(env, "GIT_INDEX_FILE=");
@@ -35,13 +35,14 @@ static char **git_environment(void)
     return env;
 }
 
-static int run_git(const char *dir, char *const *argv, struct text *output, struct err *e)
+static int run_git(const char *dir, char *const *argv, char *const *variables, struct text *output,
+                   struct err *e)
 {
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     auto_close int fd = memfd_create("git", MFD_CLOEXEC);
     if (fd < 0)
         return err_sys(e, "cannot run git");
-    char **env = git_environment();
+    char **env = git_environment(variables);
     struct subprocess git = {
         .argv = argv, .env = env, .dir = dir, .keep_bytes = 1024, .tied = true, .stdout_fd = &fd
     };
@@ -71,10 +72,10 @@ static int list_repository(const char *dir, struct text *paths, size_t *ret_untr
     file_kind_add_patterns(&untracked);
     for (size_t i = 0; i < ARRAY_LEN(not_sources); i++)
         strv_add(&untracked, not_sources[i]);
-    int r = run_git(dir, (char *const *)tracked, paths, e);
+    int r = run_git(dir, (char *const *)tracked, environ, paths, e);
     *ret_untracked = paths->len;
     if (r == 0)
-        r = run_git(dir, untracked, paths, e);
+        r = run_git(dir, untracked, environ, paths, e);
     strv_free(untracked);
     return r;
 }
@@ -222,7 +223,7 @@ static int find_root(const char *cwd, struct project_files *p, struct err *e)
 {
     static const char *const argv[] = { "git", "rev-parse", "--show-toplevel", NULL };
     AUTO(text) struct text line = TEXT_INIT;
-    int r = run_git(cwd, (char *const *)argv, &line, e);
+    int r = run_git(cwd, (char *const *)argv, environ, &line, e);
     if (r < 0)
         return r;
     auto_free char *top = text_fmt("%.*s", line.len ? (int)line.len - 1 : 0, line.buf);
@@ -241,12 +242,23 @@ static int find_root(const char *cwd, struct project_files *p, struct err *e)
     return 0;
 }
 
+char *project_commit(const char *root, char *const *env)
+{
+    static const char *const argv[] = { "git", "rev-parse", "--verify", "HEAD", NULL };
+    AUTO(text) struct text line = TEXT_INIT;
+    if (run_git(root, (char *const *)argv, env, &line, NULL) < 0 || !line.len)
+        return NULL;
+    return text_ndup(line.buf, strcspn(line.buf, "\n"));
+}
+
 int project_files_list(const char *cwd, struct project_files *ret, struct err *e)
 {
     char **repositories = NULL;
     int r = find_root(cwd, ret, e);
     if (r < 0)
         return r;
+    if (ret->freezes)
+        ret->commit = project_commit(ret->root, environ);
     strv_add(&repositories, ret->root);
     for (size_t i = 0; r == 0 && repositories[i]; i++)
         r = add_repository(ret, repositories[i], &repositories, e);
@@ -258,6 +270,7 @@ void project_files_done(struct project_files *p)
 {
     free(p->root);
     free(p->parent);
+    free(p->commit);
     free(p->first_large);
     manifest_done(&p->files);
     manifest_done(&p->watched);

@@ -21,6 +21,7 @@ struct project_files {
     bool freezes;            /* for --freeze; the caller sets it, and project_files_done keeps it */
     char *root;              /* the top of the work tree, without symbolic links */
     char *parent;            /* its directory, "" for /; with `freezes`, the same as `root` */
+    char *commit;            /* with `freezes`: git's HEAD; NULL before the first commit */
     struct manifest files;   /* below `parent` */
     struct manifest watched; /* likewise; only with `freezes` */
     struct manifest packages; /* likewise: the directories with tracked Python files */
@@ -36,5 +37,8 @@ struct project_files {
  */
 int project_files_list(const char *cwd, struct project_files *ret, struct err *e);
 void project_files_done(struct project_files *p);
+
+/* Runs git with the variables `env`. Returns the ID of HEAD, or NULL if git gives none. Caller frees. */
+char *project_commit(const char *root, char *const *env);
 
 #endif

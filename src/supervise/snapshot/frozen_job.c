@@ -6,15 +6,19 @@
 #include <sys/wait.h>
 
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/file.h"
+#include "base/strv.h"
 #include "core/job/start/start_retry.h"
 #include "host/snapshot/freeze/findings.h"
 #include "host/snapshot/freeze/preload.h"
 #include "host/snapshot/freeze/table.h"
+#include "host/snapshot/project_files.h"
 #include "supervise/attempt.h"
 #include "supervise/task_child.h"
 
 #define ANSWER_WAIT_MS 60000
+#define COMMIT_DIGITS 12
 
 /* A supervisor has one job. Both are NULL unless it is frozen. */
 static char *library, *table;
@@ -24,6 +28,9 @@ struct answer {
     int result; /* -EAGAIN: the fault may pass */
     char error[JOB_NOTE_SIZE];
     char names[FROZEN_FINDINGS][JOB_NOTE_SIZE];
+    char commit[COMMIT_DIGITS +
+                1];       /* the snapshot's; "" if it has none, or the project is still there */
+    uint8_t has_moved_on; /* otherwise git gave no answer */
 };
 
 typedef int child_fn(const struct jobdir_spec *s, struct answer *answer, struct err *e);
@@ -73,15 +80,33 @@ static int read_verified(const struct jobdir_spec *s, struct frozen_snapshot *re
     return r < 0 ? r : frozen_snapshot_verify(ret, e);
 }
 
+/* Git runs outside the job, so it gets none of the job's variables that can load code. */
+static void compare_commits(const struct jobdir_spec *s, const struct frozen_snapshot *snapshot,
+                            struct answer *answer)
+{
+    char **env = NULL;
+    if (!snapshot->commit)
+        return;
+    environment_add(&env, "HOME", environment_find(s->job.env, "HOME")); /* for safe.directory */
+    auto_free char *current = project_commit(snapshot->project, env);
+    strv_free(env);
+    if (text_same(current, snapshot->commit))
+        return;
+    (void)snprintf(answer->commit, sizeof answer->commit, "%.*s", COMMIT_DIGITS,
+                   snapshot->commit); /* it fits */
+    answer->has_moved_on = current != NULL;
+}
+
 static int prepare(const struct jobdir_spec *s, struct answer *answer, struct err *e)
 {
     AUTO(frozen_snapshot) struct frozen_snapshot snapshot = { .dir = NULL };
-    (void)answer;
     if (freeze_preload_check(s->root, e) < 0)
         return -EAGAIN; /* as during an upgrade */
     int r = read_verified(s, &snapshot, e);
     if (r == 0)
         r = frozen_snapshot_write_table(&snapshot, table, e);
+    if (r == 0)
+        compare_commits(s, &snapshot, answer);
     return r < 0 && may_pass(&snapshot, r) ? -EAGAIN : r;
 }
 
@@ -96,6 +121,7 @@ static int review(const struct jobdir_spec *s, struct answer *answer, struct err
         text_fit(answer->names[i], sizeof answer->names[i], found.of[i].names.buf);
     frozen_findings_done(&found);
     (void)unlink(table); /* it may be gone with the snapshot */
+    compare_commits(s, &snapshot, answer);
     if (verified < 0)
         return verified;
     return r < 0 ? r : freeze_preload_check(s->root, e);
@@ -121,6 +147,7 @@ static bool receive(int fd, struct answer *ret)
     /* The sender has the user's ID. */
     ret->error[JOB_NOTE_SIZE - 1] = '\0';
     text_make_printable(ret->error);
+    ret->commit[COMMIT_DIGITS] = '\0';
     for (size_t i = 0; i < FROZEN_FINDINGS; i++)
         ret->names[i][JOB_NOTE_SIZE - 1] = '\0';
     return true;
@@ -162,6 +189,19 @@ static void forget(void)
     free(take_ptr(table));
 }
 
+/* A program may ask git at its start or at its end, so both are checked. Equal notes are added once. */
+static void note_commit(struct attempt *a, const struct answer *answer)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (!answer->commit[0])
+        return;
+    text_addf(&t, "the job was frozen at commit %s, with any uncommitted changes", answer->commit);
+    if (answer->has_moved_on)
+        text_add(&t, "; the project has moved to another commit, which git and experiment "
+                     "trackers in the job may record instead");
+    attempt_add_note(a, t.buf, answer->has_moved_on ? JOB_NOTE_ADVICE : JOB_NOTE_DETAIL);
+}
+
 int frozen_job_start(struct attempt *a, struct err *e)
 {
     const struct jobdir_spec *s = a->spec;
@@ -175,8 +215,10 @@ int frozen_job_start(struct attempt *a, struct err *e)
     /* Servers that share the project have the same job IDs. */
     table = text_fmt("%s/job-%" PRIu64 "-%" PRId64, s->job.freeze, s->job_id, clock_now().wall_us);
     auto_free struct answer *answer = answer_of(s, prepare);
-    if (answer->result >= 0)
+    if (answer->result >= 0) {
+        note_commit(a, answer);
         return 0;
+    }
     forget();
     if (answer->result != -EAGAIN)
         return err_set(e, -EBADMSG,
@@ -214,6 +256,7 @@ void frozen_job_finish(struct attempt *a)
                                         answer->error);
         attempt_add_note(a, text, JOB_NOTE_ADVICE);
     }
+    note_commit(a, answer);
     for (enum frozen_finding i = 0; i < FROZEN_FINDINGS; i++)
         if (answer->names[i][0])
             add_note(a, i, answer->names[i]);

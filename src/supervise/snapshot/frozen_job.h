@@ -1,9 +1,9 @@
 /*
  * frozen_job.h - begins and ends the freezing of a job with --freeze (host/snapshot/freeze/table.h).
  *
- * A forked child reads the project, as the job's user. It executes no program, so base/subprocess.h is
- * not used. The supervisor waits for it for a minute at most, because the file system may hang. For
- * other jobs, these functions do nothing.
+ * A forked child reads the project and asks git for its commit, as the job's user. It continues this
+ * program, so base/subprocess.h does not start it. The supervisor waits for it for a minute at most,
+ * because the file system may hang. For other jobs, these functions do nothing.
  */
 #ifndef DIVVY_SUPERVISE_SNAPSHOT_FROZEN_JOB_H
 #define DIVVY_SUPERVISE_SNAPSHOT_FROZEN_JOB_H
@@ -21,7 +21,7 @@ int frozen_job_start(struct attempt *a, struct err *e);
 /* Adds the library to the environment of a task or step. */
 void frozen_job_add_environment(char ***env);
 
-/* Removes the table, and adds notes about the files that have changed since the submission. */
+/* Removes the table, and adds notes about the commit and the files that have changed since the submission. */
 void frozen_job_finish(struct attempt *a);
 
 #endif

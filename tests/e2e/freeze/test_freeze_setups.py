@@ -90,6 +90,7 @@ def test_a_daemon_of_root_freezes_the_private_project_of_a_user(box):
     project.write({**EDITED, "base.yaml": "edited"})
     box.divvy.run("release", job)
     assert "/kept" in project.advice(job)
+    assert "commit" not in box.divvy.notes(job), "git can read the project, which has not moved on"
     assert box.divvy.run("logs", job, user=NOBODY).stdout == "submitted"
     assert {path.lstat().st_uid for path in project.path.rglob("*")} == {NOBODY}
 

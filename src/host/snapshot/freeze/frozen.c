@@ -12,6 +12,7 @@
 
 #define CHECKSUM "checksum"
 #define CHECKSUM_BYTES_MAX 4096
+#define COMMIT_BYTES_MAX 256
 
 char *frozen_project_of(const char *dir)
 {
@@ -112,6 +113,7 @@ int frozen_snapshot_read(const char *dir, struct frozen_snapshot *ret, struct er
     auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_sys(e, "cannot open it");
+    (void)file_read(fd, FROZEN_COMMIT, COMMIT_BYTES_MAX, &ret->commit, NULL, NULL); /* optional */
     int r = manifest_read(fd, MANIFEST_NAME, &ret->copies, e);
     if (r == 0)
         r = manifest_read(fd, FROZEN_PACKAGE_LIST, &ret->packages, e);
@@ -131,6 +133,7 @@ void frozen_snapshot_done(struct frozen_snapshot *s)
 {
     free(take_ptr(s->dir));
     free(take_ptr(s->project));
+    free(take_ptr(s->commit));
     manifest_done(&s->copies);
     manifest_done(&s->watched);
     manifest_done(&s->packages);

@@ -14,10 +14,12 @@
 
 #define FROZEN_WATCHED_LIST "watched"
 #define FROZEN_PACKAGE_LIST "packages"
+#define FROZEN_COMMIT "commit"
 
 struct frozen_snapshot {
     char *dir;
     char *project;
+    char *commit;                              /* NULL: not recorded */
     struct manifest copies, watched, packages; /* below the project */
 };
 

@@ -8,6 +8,7 @@
  *     watched     the same for other files of the project, which have no copy
  *     packages    the same for the directories in which git tracks Python files
  *     checksum    the hash of the copies
+ *     commit      the ID of git's HEAD; missing before the first commit, and in snapshots of 0.6.0
  *     written/    a file for each path that a job has written, which is then no longer frozen
  *     kept/       the later edits that such a write has replaced
  *     job-*       the table of a running job; freezing ends when it is removed
@@ -39,7 +40,7 @@
 enum freeze_kind { FREEZE_SETTINGS, FREEZE_DIRECTORY, FREEZE_WATCHED, FREEZE_SCRIPT };
 
 enum freeze_fact {
-    FREEZE_READ_SUBMITTED, /* the file has changed, and a process got the copy */
+    FREEZE_READ_SUBMITTED, /* the file has changed, and a process read the copy or its .pyc */
     FREEZE_READ_CURRENT,   /* the file has changed, and a process read it */
     FREEZE_WROTE,
     FREEZE_KEPT_EDIT,
