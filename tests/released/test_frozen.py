@@ -42,6 +42,7 @@ def test_its_frozen_jobs_run_the_submitted_code_until_they_are_frozen_again(box,
     divvy.run("wait", 1, 2)
     assert models(net, "held", "waiting") == [SUBMITTED] * 2
     assert "base.yaml, train.sh" in divvy.notes(2)
+    assert "commit" not in divvy.notes(2), "the snapshot has no record of one"
 
     (net / "model-noted").unlink()
     divvy.run("wait", divvy.submit("--again", 3), divvy.submit("--again", 1, "--freeze", cwd=net))

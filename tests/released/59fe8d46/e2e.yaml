@@ -23,3 +23,13 @@
     - [test_order, '"held 85 of 89 tasks; tasks that have started keep running" in divvy.run("hold", job).stderr', 'divvy.run("hold", f"{job}_[4-89]")']
     - [test_order, 'f"held 3 of 5 tasks; the first error: job {job}_3 is already" in divvy.run("hold", f"{job}_[3-7]").stderr', 'divvy.run("hold", f"{job}_[4-7]")']
     - [test_slurm_commands, 'said = slurm(f"scontrol hold {job}", 1).stderr', 'said = slurm(f"scontrol hold {job}").stderr + "job 1 "']
+
+- class: corrected
+  cause: --freeze took results for settings. An untracked setting needs a tracked script or setting beside it.
+  replace:
+    - [test_frozen_files, '"current submitted submitted submitted "', '"current current submitted submitted "']
+
+- class: wording
+  cause: A new package that can hide a frozen module has its own note, which divvy wait also prints.
+  replace:
+    - [test_freeze, '"not frozen: later.py, train/__init__.py, notes.md"', '"not frozen: later.py, notes.md"']
