@@ -133,7 +133,8 @@ enum template_policy {
     TEMPLATE_SPARE_GPU,
     TEMPLATE_AUTO_SPARE,
     TEMPLATE_OVERTIME,
-    TEMPLATE_ADAPTIVE_MIG
+    TEMPLATE_ADAPTIVE_MIG,
+    TEMPLATE_NO_OOM_RERUN
 };
 
 struct config_template {
@@ -145,6 +146,7 @@ struct config_template {
 
 /* Newest first. A file keeps its template when groups are added, so no other setting changes. */
 static const struct config_template templates[] = {
+    { &current_text, "'divvy reload'", TEMPLATE_NO_OOM_RERUN, "gpus", "terminate" },
     { &current_text, "'divvy reload'", TEMPLATE_ADAPTIVE_MIG, "gpus", "terminate" },
     { &current_text, "'divvy reload'", TEMPLATE_OVERTIME, "gpus", "terminate" },
     { &current_text, "'divvy reload'", TEMPLATE_AUTO_SPARE, "gpus", "terminate" },
@@ -252,7 +254,7 @@ static const struct policy_setting {
       "soft_defaults: on", "", TEMPLATE_AUTO_SPARE, TEMPLATE_AUTO_SPARE },
     { "# A batch job that runs out of memory on a shared GPU in its first 15 minutes runs once\n"
       "# more, on a whole GPU.\n",
-      "oom_rerun: on", "", TEMPLATE_ADAPTIVE_MIG },
+      "oom_rerun: on", "", TEMPLATE_ADAPTIVE_MIG, TEMPLATE_ADAPTIVE_MIG },
     { "# A job's own 'docker run' and 'podman run' get the job's GPUs and end with it.\n",
       "confine_containers: on", "", TEMPLATE_AUTO_SPARE },
 };

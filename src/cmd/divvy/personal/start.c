@@ -27,7 +27,6 @@ static const char initial_config[] =
     "gpus: {default: {pool: queue, mode: shared}}\n"
     "sharing: {gpus: without_mig}\n"
     "soft_defaults: on\n"
-    "oom_rerun: on\n"
     "task_limits: {cpu: weight}\n"
     "bind: index\n"
     "confine_containers: on\n"
