@@ -2246,7 +2246,8 @@ components:
 
         Only the owner can give the following keys. `argv` replaces the command or script. `environment`
         is an object whose list `set` has NAME=VALUE entries. They replace the job's variables or, with
-        `"keep": true`, are added to them. Its list `named` has further variables that a container gets.
+        `"keep": true`, are added to them. Its list `named` has the names of the job's own variables, which a container also gets.
+        The entries of its list `shell` are added too, except for the job's own variables.
         `snapshot` is as in JobAgain.
     JobAgain:
       type: object
@@ -2624,6 +2625,7 @@ components:
         error_start_bytes: {type: integer, description: "The same for the file `error`"}
         batch_id: {type: integer, description: The ID of the first job of its batch. Absent if it was submitted alone}
         params: {type: object, additionalProperties: {type: string}, description: "The task's parameter values, or the whole lists for folded tasks. Only for the owner and operators"}
+        unused_params: {type: array, items: {type: string}, description: The parameters that a correction has removed from its command. Absent if none}
         arguments: {type: string, description: "The start of the command's arguments, for display. Only for the owner and operators, and for the first 256 jobs of batches in a list"}
         max_failures: {type: integer, description: It is held after so many failures in its sweep. Absent without a limit}
         copy_of: {type: integer, description: The job or array that it was resubmitted from. Absent if none}
@@ -2636,6 +2638,8 @@ components:
           properties:
             id: {type: integer}
             state: {type: string, description: As the state of a job}
+        runs: {type: integer, description: "How often the job and its reruns have started. Present if it has a rerun or a second attempt; in lists, only once it has ended"}
+        paused: {type: boolean, description: "Present and true from a SIGSTOP to the next SIGCONT. Not in lists"}
         retried: {type: integer, description: How many of those retries it has used. Absent if none}
         no_shim: {type: boolean, description: The job runs without the CUDA shim}
         try_shim: {type: boolean, description: The job runs with the CUDA shim even if the site has it off}
@@ -2766,6 +2770,7 @@ components:
             properties:
               text: {type: string, description: "A sentence for people, which may be reworded in any release"}
               topic: {type: string, description: A later note on the same topic replaces this one}
+              unused_params: {type: array, items: {type: string}, description: "With the topic `command`: those of the command that the task ran"}
               detail: {type: boolean, description: "Present and true if `divvy wait` does not print it"}
     ManyTasks:
       type: object
@@ -2824,6 +2829,7 @@ components:
       required: [id, user, uid, name, state, asks, request, addresses, attempt, tasks]
       properties:
         params: {type: object, additionalProperties: {type: string}, description: "The task's parameter values, or the whole lists for folded tasks. Only for the owner and operators"}
+        unused_params: {type: array, items: {type: string}, description: The parameters that a correction has removed from its command. Absent if none}
         arguments: {type: string, description: "The start of the command's arguments, for display. Only for the owner and operators, and for the first 256 jobs of batches in a list"}
         id: {type: integer}
         uid: {type: integer}

@@ -52,6 +52,8 @@ static void record_run(struct sweep_task *task, const struct job_view *v)
     task->state = job_view_latest_state(v);
     task->held = v->hold && !job_state_ended(v->state);
     task->held_by_limit = sweep_is_held_by_limit(v);
+    if (v->id == task->id)
+        task->runs = (uint32_t)json_get_integer(v->json, "runs");
     if (v->rerun.id)
         task->run_id = v->rerun.id;
 }

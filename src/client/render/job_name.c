@@ -80,6 +80,14 @@ char *job_name_of(char *const *command)
     return text_dup("job");
 }
 
+const char *job_name_param_mark(const json_t *unused, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(unused); i++)
+        if (text_same(json_string_value(json_array_get(unused, i)), name))
+            return "(unused)";
+    return "";
+}
+
 bool job_name_add_params(struct text *t, const struct job_view *v)
 {
     json_t *values = json_object_get(v->json, "params"), *value;
@@ -88,6 +96,7 @@ bool job_name_add_params(struct text *t, const struct job_view *v)
     {
         text_addf(t, " %s=", name);
         shell_quote_arg(t, json_is_string(value) ? json_string_value(value) : "");
+        text_add(t, job_name_param_mark(json_object_get(v->json, "unused_params"), name));
     }
     return json_object_size(values);
 }

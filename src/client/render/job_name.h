@@ -31,4 +31,7 @@ char *job_name_in_full(const struct job_view *v);
 /* The same, but on a narrow terminal, which would cut them off, parameters replace the name. */
 char *job_name_in_table(const struct job_view *v, const struct screen *s);
 
+/* Returns what follows the value of the parameter: a mark if the list `unused` has it, or else "". */
+const char *job_name_param_mark(const json_t *unused, const char *name);
+
 #endif

@@ -669,7 +669,10 @@ void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen
     text_add(ret, s->tty ? id_prefix("#") : "#");
     job_view_add_id(ret, v);
     text_addf(ret, " %s  ", name);
-    screen_add(s, ret, state_colour(v->state), state_word(v));
+    if (json_is_true(json_object_get(v->json, "paused")))
+        screen_add(s, ret, COLOUR_WAIT, "paused");
+    else
+        screen_add(s, ret, state_colour(v->state), state_word(v));
     text_add(ret, "\n");
     row(&t, "reason", v->reason);
     row_later_hold(&t, v);

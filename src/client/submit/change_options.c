@@ -13,6 +13,7 @@
 #include "client/submit/correction.h"
 #include "client/submit/gpu_fraction.h"
 #include "client/submit/job_spec.h"
+#include "client/submit/overwritten_variables.h"
 #include "client/command/subcommand.h"
 #include "core/job/job_array.h"
 #include "core/job/job_json.h"
@@ -289,8 +290,10 @@ static int add_correction(const struct session *s, struct client *c, const struc
             s, "a Slurm cluster cannot change the command or environment of a job");
     if (client_job(c, id, &v, &e) < 0)
         return subcommand_fail(s, &e);
-    if (correction_put_command(&v, call->command, change, &e) < 0)
+    if (correction_put_command(s, c, &v, call->command, change, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
+    if (id == call->jobs.items[0].id) /* before the first job is changed */
+        overwritten_variables_note(c, &call->jobs, change);
     return STATUS_OK;
 }
 

@@ -5,23 +5,61 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/environment.h"
 #include "base/file.h"
+#include "base/macros.h"
+#include "base/strv.h"
+#include "client/render/table.h"
+#include "client/submit/command_check.h"
+#include "client/submit/command_check_policy.h"
 #include "client/submit/job_spec.h"
+#include "client/submit/launcher_warnings.h"
+#include "client/submit/param_warnings.h"
 #include "client/submit/shell_command.h"
-#include "core/job/job_params.h"
+#include "core/job/job_json.h"
+#include "core/job/own_variables.h"
 #include "host/snapshot/freeze/preload.h"
 #include "host/snapshot/manifest.h"
 
-/* The placeholder image makes the job list the variables that a container would get. */
+/* ---- the environment ---- */
+
+static bool has_word(const char *words, const char *word)
+{
+    auto_free char *all = text_fmt(",%s,", words), *one = text_fmt(",%s,", word);
+    return strcasestr(all, one);
+}
+
+/* "@NAME" stands for what sbatch passes on by itself, so the user has not named it. */
+void correction_record_own_variables(char ***env, const char *words)
+{
+    auto_free char *copy = text_dup(words);
+    own_variables_forget(*env);
+    for (char *rest = copy, *word; (word = strsep(&rest, ","));)
+        if (word[0] && word[0] != '@' && !has_word("all,none", word))
+            own_variables_add(env, word);
+}
+
+static json_t *assignments_of(char *const *names, char *const *env)
+{
+    json_t *list = json_array();
+    for (; names && *names; names++) {
+        const char *value = environment_find(env, *names);
+        if (value)
+            json_add(list, json_sprintf("%s=%s", *names, value));
+    }
+    return list;
+}
+
+/* The placeholder image makes the job list the variables that are named. */
 int correction_put_environment(const char *words, json_t *change, struct err *e)
 {
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
     struct job_options options = JOB_OPTIONS_INIT;
     auto_free char *left_out = NULL;
     char *nothing[] = { NULL }, *command[] = { (char *)"true", NULL };
-    bool keep = job_spec_env_only_assigns(words);
     struct submit_context where = { .cwd = "/",
-                                    .environ_ = keep ? nothing : environ,
+                                    .environ_ =
+                                        job_spec_env_only_assigns(words) ? nothing : environ,
                                     .command = command };
     options.values[OPT_ENV].value = words;
     options.values[OPT_CONTAINER].value = "placeholder";
@@ -32,34 +70,17 @@ int correction_put_environment(const char *words, json_t *change, struct err *e)
         subcommand_note("left out of the job's environment because they are not UTF-8: %s",
                         left_out);
     freeze_preload_remove(&spec.env);
-    json_put(change, "environment",
-             json_pack("{sososb}", "set", json_strv(spec.env), "named",
-                       json_strv(spec.container.env), "keep", keep));
+    bool keep = !has_word(words, "none");
+    json_t *set = keep ? assignments_of(spec.container.env, spec.env) : json_strv(spec.env);
+    json_t *environment =
+        json_pack("{sososb}", "set", set, "named", json_strv(spec.container.env), "keep", keep);
+    if (keep && has_word(words, "all"))
+        json_put(environment, "shell", json_strv(spec.env));
+    json_put(change, "environment", environment);
     return 0;
 }
 
-static bool mentions(char *const *command, const char *text)
-{
-    for (; *command; command++)
-        if (strstr(*command, text))
-            return true;
-    return false;
-}
-
-/* divvy show prints a task's command with its values, and that is easily pasted. */
-static void warn_of_unused_params(const struct job_view *v, char *const *command)
-{
-    json_t *values = json_object_get(v->json, "params"), *value;
-    const char *name;
-    json_object_foreach(values, name, value)
-    {
-        auto_free char *placeholder = text_fmt("{%s}", name);
-        auto_free char *variable = text_fmt(JOB_PARAMS_PREFIX "%s", name);
-        if (!mentions(command, placeholder) && !mentions(command, variable))
-            subcommand_note("the new command has no %s, so a task gets its value only in $%s",
-                            placeholder, variable);
-    }
-}
+/* ---- the command ---- */
 
 /* Makes a job of the command as a submission does, so that a shell line goes to bash. */
 static int make_job(const struct job_view *v, char *const *command, struct job_spec *ret,
@@ -84,8 +105,60 @@ static int make_job(const struct job_view *v, char *const *command, struct job_s
     return r <= 0 ? r : shell_command_apply(&shell, options, where, ret, e);
 }
 
-int correction_put_command(const struct job_view *v, char *const *command, json_t *change,
-                           struct err *e)
+int correction_read_job(struct client *c, uint64_t id, const json_t *change, struct job_spec *ret)
+{
+    static const char *const kept[] = { "argv", "environment", "request", "begin_wall_us" };
+    auto_free char *route = text_fmt("/v1/jobs/%" PRIu64 "/copy", id);
+    auto_json json_t *body = json_pack("{sn}", "dependency"), *copy = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(kept); i++)
+        if (json_object_get(change, kept[i]))
+            json_put(body, kept[i], json_incref(json_object_get(change, kept[i])));
+    int r = client_post(c, route, body, &copy, NULL);
+    return r < 0 ? r : job_spec_from_json_lenient(copy, ret, NULL);
+}
+
+static void warn_of_command(const struct session *s, const struct job_spec *job)
+{
+    char **warnings = NULL;
+    auto_free char *devices = preflight_visible_devices(s, job);
+    auto_free char *variable = command_unexpanded_variable(job->argv);
+    launcher_warnings_print(job);
+    param_warnings_find(job, NULL, &warnings);
+    for (size_t i = 0; warnings && warnings[i]; i++)
+        subcommand_note("%s", warnings[i]);
+    strv_free(warnings);
+    if (devices)
+        subcommand_note("%s", devices);
+    if (variable)
+        subcommand_note("%s is passed literally, because no shell runs the command; to expand it, "
+                        "put the whole command in single quotes",
+                        variable);
+}
+
+/* If divvyd refuses the corrected job, the request itself will say why. */
+static int check_job(const struct session *s, struct client *c, const struct job_view *v,
+                     const json_t *change, struct err *e)
+{
+    AUTO(job_spec) struct job_spec job = { .name = NULL };
+    bool has_command = json_object_get(change, "argv");
+    struct err problem = ERR_INIT;
+    /* The old command may be a program that only a snapshot or another job provides. */
+    struct preflight p = { .before = "...", .follows_jobs = !has_command };
+    if (correction_read_job(c, v->id, change, &job) < 0)
+        return 0;
+    job.dependency = text_dup(v->start_wall_us ? NULL : v->dependency);
+    int r = preflight_check(s, &p, &job, &problem);
+    if (r < 0)
+        return err_set(e, r, "%s", problem.text);
+    if (r > 0)
+        subcommand_note("%s", problem.text);
+    if (has_command)
+        warn_of_command(s, &job);
+    return 0;
+}
+
+int correction_put_command(const struct session *s, struct client *c, const struct job_view *v,
+                           char *const *command, json_t *change, struct err *e)
 {
     auto_free char *snapshot = v->cwd ? snapshot_of_path(v->cwd) : NULL;
     if (snapshot && (command || json_object_get(change, "environment")))
@@ -93,16 +166,15 @@ int correction_put_command(const struct job_view *v, char *const *command, json_
                        "the command and environment of a job with --snapshot cannot be changed; "
                        "submit a new job with --freeze");
     if (!command)
-        return 0;
+        return json_object_get(change, "environment") ? check_job(s, c, v, change, e) : 0;
     AUTO(job_spec) struct job_spec job = { .name = NULL };
     int r = make_job(v, command, &job, e);
     if (r < 0)
         return r;
-    warn_of_unused_params(v, job.argv);
     if (shell_command_has_default_name(v->argv, v->name) && !json_object_get(change, "name"))
         json_put_text(change, "name", job.name);
     json_put(change, "argv", json_strv(job.argv));
-    return 0;
+    return check_job(s, c, v, change, e);
 }
 
 /* ---- the program that a copy runs ---- */
@@ -139,7 +211,8 @@ static bool replaces_path(const json_t *change)
     for (size_t i = 0; i < json_array_size(variables); i++)
         if (text_starts(json_string_value(json_array_get(variables, i)), "PATH="))
             return true;
-    return json_is_false(json_object_get(environment, "keep"));
+    return json_is_false(json_object_get(environment, "keep")) ||
+           json_object_get(environment, "shell");
 }
 
 void correction_note_other_program(struct client *c, const struct job_view *v, const json_t *change)
@@ -160,4 +233,14 @@ void correction_note_other_program(struct client *c, const struct job_view *v, c
         return;
     if (!note_if_other("python3", job_path, own_path)) /* A script or launcher may run it. */
         (void)note_if_other("python", job_path, own_path);
+}
+
+void correction_note_old_script(const struct job_command *job, const json_t *change)
+{
+    if (!job->script || json_object_get(change, "argv"))
+        return;
+    auto_free char *name = text_sanitize_for_terminal(job->argv[0]);
+    subcommand_note("the copy runs the job script %s as it was first submitted, without later "
+                    "edits; to run the current script, submit it as a new job",
+                    name);
 }

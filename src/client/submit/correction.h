@@ -3,7 +3,8 @@
  *
  *     divvy change 41 --env all -- python3 train.py --lr {lr}
  *
- * --env NAME=VALUE adds to the job's variables. Any other --env replaces them, as at a submission.
+ * A correction changes only what it names: --env adds to the job's variables, unless it has `none`.
+ * With `all`, the job's own variables (core/job/own_variables.h) keep their values.
  */
 #ifndef DIVVY_CLIENT_SUBMIT_CORRECTION_H
 #define DIVVY_CLIENT_SUBMIT_CORRECTION_H
@@ -18,12 +19,21 @@
 /* Adds the value of --env to the change. -EINVAL. */
 int correction_put_environment(const char *words, json_t *change, struct err *e);
 
+/* For a submission: lists the variables that `words`, its value of --env or NULL, names. */
+void correction_record_own_variables(char ***env, const char *words);
+
 /*
- * Adds `command`, which may be NULL, to the change of job `v`, and checks that the job can be
- * corrected. Prints warnings. -EINVAL, or -ENOEXEC as in shell_command.h.
+ * Adds `command`, which may be NULL, to the change of job `v`, and gives the corrected job the checks
+ * of a submission. Prints warnings. -EINVAL, -ENOENT, -EACCES, or -ENOEXEC as in shell_command.h.
  */
-int correction_put_command(const struct job_view *v, char *const *command, json_t *change,
-                           struct err *e);
+int correction_put_command(const struct session *s, struct client *c, const struct job_view *v,
+                           char *const *command, json_t *change, struct err *e);
+
+/* Reads one of the caller's batch jobs, with the correction in `change`, which may be NULL. */
+int correction_read_job(struct client *c, uint64_t id, const json_t *change, struct job_spec *ret);
+
+/* Says so if the copy of `job` with this change, which may be NULL, runs the stored script. */
+void correction_note_old_script(const struct job_command *job, const json_t *change);
 
 /* Warns if the copy of `v` with this change runs another program than the caller's shell would. */
 void correction_note_other_program(struct client *c, const struct job_view *v,

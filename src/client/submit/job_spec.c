@@ -520,6 +520,8 @@ static int read_params(const struct job_options *o, struct job_spec *s, struct e
     }
     text_add(&inherited, v->value);
     s->params = without_byte_order_marks(inherited.buf);
+    if (job_params_has_unused(s->params)) /* only divvyd writes that mark */
+        return err_set(e, -EINVAL, "--param: a name has only letters, digits and underscores");
     int count = with_location(v, job_params_count(s->params, e), e);
     if (count > 0 && (!s->array || s->array[0] == '%')) {
         auto_free char *throttle = (char *)s->array;

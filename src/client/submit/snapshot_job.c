@@ -322,10 +322,7 @@ int job_snapshot_check_kept(const struct job_command *job, struct err *e)
 void job_snapshot_note_copy(const struct job_snapshot *s, const struct job_command *job)
 {
     auto_free char *old = snapshot_of_job(job);
-    if (old && s->dir && job->script)
-        subcommand_note("the copy runs the project's files as they are now, but the batch script "
-                        "as it was first submitted");
-    else if (old && s->dir)
+    if (old && s->dir)
         subcommand_note("the copy runs the project's files as they are now");
     else if (old)
         subcommand_note("the copy runs the files of the job's snapshot, without later edits; with "

@@ -30,6 +30,7 @@
 #include "base/parse/shell_quote.h"
 #include "client/submit/command_check_policy.h"
 #include "client/submit/command_check.h"
+#include "client/submit/correction.h"
 #include "client/submit/submit_notice.h"
 #include "slurm/client/submit_command.h"
 #include "slurm/options/sbatch_translate.h"
@@ -402,6 +403,8 @@ static int make_spec(const struct session *session, const struct submission *s, 
     if (r < 0)
         return r;
     job_umask_set(&ret->env, fds_umask());
+    if (!slurm && !attached)
+        correction_record_own_variables(&ret->env, options.values[OPT_ENV].value);
     if (!slurm)
         server_outputs_keep(ret, session->root);
     if (where.no_mail && !slurm && !s->quiet)

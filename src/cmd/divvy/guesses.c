@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -10,7 +11,9 @@
 #include "base/parse/string_table.h"
 #include "base/strv.h"
 #include "client/command/own_jobs.h"
+#include "client/command/sweep_targets.h"
 #include "client/submit/job_options.h"
+#include "core/job/job_array.h"
 
 #define ANY ((1u << JOB_STATES) - 1)
 #define WAITING (1u << JOB_PENDING)
@@ -23,10 +26,10 @@ enum condition {
     ALWAYS,
     NO_ARGUMENTS,
     WITH_IDS,
-    WITH_STATE,       /* the first option selects jobs by their state */
-    WITH_ALL,         /* the only argument is --all or --mine */
-    OWN_JOBS,         /* the arguments are jobs of the caller, all in one of `states` */
-    OWN_FAILED_ARRAY, /* the same for a whole array, of which a task did not complete */
+    WITH_STATE, /* the first option selects jobs by their state */
+    WITH_ALL,   /* the only argument is --all or --mine */
+    OWN_JOBS,   /* the arguments are jobs of the caller, all in one of `states` */
+    OWN_SWEEP,  /* the same for a whole array, or with --sweep */
 };
 
 /* The first row that applies counts. */
@@ -67,15 +70,15 @@ static const struct guess {
       ANY },
     { { "resume", "unpause" }, { "release", "--mine" }, NO_ARGUMENTS },
     { { "resume", "unpause", "unhold" }, { "release" }, WITH_ALL },
+    { { "restart" }, { "requeue" }, OWN_JOBS, RUNNING },
     { { "retry", "rerun", "redo", "restart", "resubmit" },
       { "submit", "--failed", "--again" },
-      OWN_FAILED_ARRAY,
+      OWN_SWEEP,
       ANY },
     { { "retry", "rerun", "redo", "restart", "resubmit" },
       { "submit", "--again" },
       OWN_JOBS,
       JOB_STATES_ENDED },
-    { { "restart" }, { "requeue" }, OWN_JOBS, RUNNING },
     { { "edit", "update", "modify", "alter", "set" }, { "change" }, OWN_JOBS, ANY },
     { { "urgent", "bump", "promote" }, { "change", "--next" }, OWN_JOBS, ANY },
 };
@@ -119,6 +122,14 @@ static size_t setting_words(char *const *words)
             return o->arg ? with_value : 1;
     }
     return is_root_option(words[0]) ? with_value : 0;
+}
+
+static bool has_option(char *const *words, const char *option)
+{
+    for (; *words && !text_same(*words, "--"); words++)
+        if (text_same(*words, option))
+            return true;
+    return false;
 }
 
 static bool resembles_id(const char *word)
@@ -301,7 +312,6 @@ static int examine(const struct session *s, char *const *words, struct named_job
 static bool applies(const struct guess *g, char *const *words, const struct named_jobs *named)
 {
     static const char *const all[] = { "--all", "-a", "all", "--mine" };
-    uint32_t unsuccessful = JOB_STATES_ENDED & ~(1u << JOB_COMPLETED);
     if (text_same(words[1], "--help"))
         return g->condition != WITH_IDS && !subcommand_find(words[0]);
     switch (g->condition) {
@@ -315,8 +325,8 @@ static bool applies(const struct guess *g, char *const *words, const struct name
         return STRING_TABLE_HAS(words[1], all) && !words[2];
     case OWN_JOBS:
         return named->own && !(named->states & ~g->states);
-    case OWN_FAILED_ARRAY:
-        return named->own && named->has_array && named->states & unsuccessful;
+    case OWN_SWEEP:
+        return named->own && (named->has_array || has_option(words, "--sweep"));
     default:
         return true;
     }
@@ -348,8 +358,55 @@ static int find_guess(const struct session *s, char *const *words, const struct 
     return STATUS_OK;
 }
 
+/* Appends the ID `word` to *ret, without the jobs of a sweep whose latest run has completed. */
+static int add_unless_completed(const struct session *s, struct client *c, const char *word,
+                                char ***ret)
+{
+    AUTO(job_ids) struct job_ids ids = { .items = NULL };
+    AUTO(text) struct text tasks = TEXT_INIT;
+    struct err e = ERR_INIT;
+    job_ids_parse_arg(&ids, word);
+    uint64_t id = ids.items[0].id;
+    bool by_index = ids.items[0].indices;
+    int status = job_ids_resolve(s, c, false, &ids);
+    auto_free uint32_t *indices = mem_new((ids.count + 1) * sizeof *indices);
+    size_t count = 0;
+    for (size_t i = 0; status == STATUS_OK && i < ids.count; i++) {
+        AUTO(job_view) struct job_view v = { .id = 0 };
+        if (client_job(c, ids.items[i].id, &v, &e) < 0)
+            return subcommand_fail(s, &e);
+        bool is_in_sweep = v.array_id || v.batch_id;
+        if (!is_in_sweep || job_view_latest_state(&v) != JOB_COMPLETED)
+            indices[count++] = v.array_index;
+        if (v.array_id) /* the job ID of a task would copy its whole array */
+            id = v.array_id;
+        by_index |= v.array_id != 0;
+    }
+    job_array_add_text(&tasks, indices, count);
+    if (count)
+        strv_add_take(ret, by_index ? text_fmt("%" PRIu64 "_[%s]", id, tasks.buf) : text_dup(word));
+    return status;
+}
+
+static int drop_completed(const struct session *s, char *const *line, char ***ids)
+{
+    struct err e = ERR_INIT;
+    char **named = take_ptr(*ids);
+    int status = STATUS_OK;
+    AUTO_PTR(client_close) struct client *c = connect_early(s, line, &status);
+    for (size_t i = 0; status == STATUS_OK && named && named[i]; i++)
+        status = add_unless_completed(s, c, named[i], ids);
+    strv_free(named);
+    if (status != STATUS_OK || *ids)
+        return status;
+    (void)err_set(&e, -EALREADY,
+                  "these jobs have completed; add --sweep to rerun the failures of their sweep, "
+                  "or repeat a job with: divvy submit --again ID");
+    return subcommand_fail(s, &e);
+}
+
 /* Turns "--again 1 3-4" in *words into "--again 1 --again 3 --again 4". */
-static int repeat_again(const struct session *s, char ***words)
+static int repeat_again(const struct session *s, const struct guess *g, char ***words)
 {
     char **old = take_ptr(*words);
     char **ids = NULL;
@@ -363,6 +420,8 @@ static int repeat_again(const struct session *s, char ***words)
         else
             strv_add(&ids, old[at]);
     }
+    if (status == STATUS_OK && ids && g->condition == OWN_JOBS && !has_option(old, "--failed"))
+        status = drop_completed(s, old, &ids);
     for (size_t i = 0; ids && ids[i]; i++) {
         strv_add(words, "--again");
         strv_add(words, ids[i]);
@@ -372,6 +431,119 @@ static int repeat_again(const struct session *s, char ***words)
     strv_free(ids);
     strv_free(old);
     return status;
+}
+
+/* ---- paused jobs ---- */
+
+/* The caller's jobs that `divvy resume` applies to. */
+struct resumable {
+    struct job_ids named;  /* none: all */
+    struct job_ids paused; /* as an array and an index, where an ID would reach other tasks */
+    bool has_held;
+};
+
+static void resumable_done(struct resumable *l)
+{
+    job_ids_done(&l->named);
+    job_ids_done(&l->paused);
+}
+
+static bool is_named(const struct job_ids *named, uint64_t id)
+{
+    for (size_t i = 0; i < named->count; i++)
+        if (named->items[i].id == id)
+            return true;
+    return !named->count;
+}
+
+/* Only the details of a job say that it is paused. */
+static void add_resumable(struct client *c, const struct job_view *listed, struct resumable *l)
+{
+    AUTO(job_view) struct job_view v = { .id = 0 };
+    if (!is_named(&l->named, listed->id))
+        return;
+    l->has_held |= listed->hold != JOB_HOLD_NONE;
+    if (listed->state != JOB_RUNNING || client_job(c, listed->id, &v, NULL) < 0)
+        return;
+    if (json_is_true(json_object_get(v.json, "paused")))
+        job_ids_parse_arg(&l->paused, job_label(&v.facts).text);
+}
+
+static int find_resumable(const struct session *s, struct client *c, char *const *line,
+                          struct resumable *l)
+{
+    struct job_filter f = { .has_uid = true, .uid = getuid() };
+    char **expanded = strv_copy(line);
+    int status = expand_ranges(s, ANY, &expanded);
+    if (status == STATUS_OK && resembles_id(line[1]))
+        (void)read_ids(expanded, &l->named); /* The guess has checked them. */
+    strv_free(expanded);
+    l->named.sweep = has_option(line, "--sweep");
+    if (status == STATUS_OK)
+        status = l->named.sweep ? job_ids_expand_sweeps(s, c, SWEEP_ALL, &l->named)
+                                : job_ids_resolve(s, c, true, &l->named);
+    for (int more = 1; status == STATUS_OK && more > 0;) {
+        AUTO(job_list) struct job_list page = { .jobs = NULL };
+        more = client_jobs(c, &f, &page, NULL); /* The release reports a failure. */
+        for (size_t i = 0; i < page.count; i++)
+            add_resumable(c, &page.jobs[i], l);
+    }
+    return status;
+}
+
+static char *id_word(const struct job_id_arg *id)
+{
+    return text_fmt("%" PRIu64 "%s%s", id->id, id->indices ? "_" : "",
+                    id->indices ? id->indices : "");
+}
+
+static void turn_into_signal(const struct job_ids *paused, char ***line)
+{
+    char **old = take_ptr(*line);
+    strv_add(line, "signal");
+    strv_add(line, "all:CONT");
+    for (size_t i = 0; i < paused->count; i++)
+        strv_add_take(line, id_word(&paused->items[i]));
+    for (size_t i = 1; old[i]; i++) {
+        bool is_root = is_root_option(old[i]) || text_same(old[i - 1], "--root");
+        if (is_root || text_same(old[i], "--json"))
+            strv_add(line, old[i]);
+    }
+    strv_free(old);
+}
+
+/* `line` is a release. Without a held job, which it needs, it becomes the signal. */
+static int continue_paused(const struct session *s, char ***line)
+{
+    static const struct job_signal resume = { SIGCONT, SIGNAL_TARGET_ALL, JOB_SIGNAL_NO_STEP };
+    AUTO(resumable) struct resumable l = { .has_held = false };
+    struct err e = ERR_INIT;
+    int status = STATUS_OK;
+    AUTO_PTR(client_close) struct client *c = connect_early(s, *line, &status);
+    if (c)
+        status = find_resumable(s, c, *line, &l);
+    if (status != STATUS_OK || !l.paused.count)
+        return status;
+    if (!l.has_held) {
+        turn_into_signal(&l.paused, line);
+        return STATUS_OK;
+    }
+    for (size_t i = 0; i < l.paused.count; i++) {
+        auto_free char *note = NULL;
+        const struct job_id_arg *id = &l.paused.items[i];
+        if (client_signal(c, id->id, &resume, id->indices, &note, &e) < 0)
+            return subcommand_fail(s, &e);
+    }
+    job_ids_confirm(s, "resumed", &l.paused, "");
+    return STATUS_OK;
+}
+
+static bool resumes(const struct session *s, const struct guess *g, char *const *words)
+{
+    bool only_releases = text_same(words[0], "unhold") || text_same(words[0], "enqueue");
+    if (!g || s->hosts || only_releases || text_same(words[1], "--help"))
+        return false;
+    return text_same(g->meaning[0], "release");
 }
 
 int guesses_apply(const struct session *s, char *const *words, char ***ret_words)
@@ -388,8 +560,10 @@ int guesses_apply(const struct session *s, char *const *words, char ***ret_words
     for (size_t i = 1; words[i]; i++)
         strv_add(&line, words[i]);
     if (g && has_name(g, "retry"))
-        status = repeat_again(s, &line);
-    for (size_t i = 0; !s->hosts && i < ARRAY_LEN(range_states); i++)
+        status = repeat_again(s, g, &line);
+    if (resumes(s, g, words))
+        status = continue_paused(s, &line);
+    for (size_t i = 0; status == STATUS_OK && !s->hosts && i < ARRAY_LEN(range_states); i++)
         if (text_same(subcommand, range_states[i].subcommand))
             status = expand_ranges(s, range_states[i].states, &line);
     if (status == STATUS_OK)

@@ -259,8 +259,10 @@ json_t *job_view_to_json(const struct job_view *v, enum job_visibility whom)
     bool is_for_owner = whom == JOB_VIEW_PRIVATE || v->shows_params;
     const char *lists = is_for_owner ? v->params : NULL;
     json_t *values = job_params_values(lists, v->indices ? JOB_PARAMS_LISTS : v->array_index);
-    if (values)
+    if (values) {
         json_put(j, "params", values);
+        job_params_put_unused(j, lists, v->notes);
+    }
     if (whom == JOB_VIEW_PRIVATE)
         put_private(j, v, v->indices ? NULL : values);
     if (!is_for_owner)
@@ -276,7 +278,7 @@ static const char *const brief_keys[] = {
     "asks", "request", "card", "addresses", "attempt", "tasks", "limit_us", "submit_wall_us",
     "start_wall_us", "end_wall_us", "begin_wall_us", "expected_start_wall_us", "expected_place",
     "hold", "array", "exit", "exit_status", "attached", "service", "replica",
-    "gpu_mem_min_bytes", "dedicated", "no_mig", "params", "arguments", "rerun",
+    "gpu_mem_min_bytes", "dedicated", "no_mig", "params", "unused_params", "arguments", "rerun",
 };
 /* clang-format on */
 

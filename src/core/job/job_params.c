@@ -9,7 +9,9 @@
 #include "base/macros.h"
 #include "base/strv.h"
 #include "core/job/job_array.h"
+#include "core/job/output/job_notes.h"
 
+#define UNUSED_MARK '!'
 #define PARAMS_MAX 32
 #define ESCAPED_COMMA "\\,"
 #define DIGITS "0123456789"
@@ -145,6 +147,7 @@ static int read_lists(const char *lists, json_t *all, struct err *e)
     auto_free char *copy = text_dup(lists);
     int product = 1;
     for (char *rest = copy, *name; (name = strsep(&rest, "\n"));) {
+        name += *name == UNUSED_MARK;
         char *list = name + name_length(name);
         if (list == name || !text_is_printable(list))
             return err_set(e, -EINVAL,
@@ -343,4 +346,70 @@ int job_params_check(const struct job_spec *s, struct err *e)
     if (bytes > JOB_COMMAND_MAX || path_bytes > PATH_MAX)
         return err_set(e, -E2BIG, "--param: the values make the command or a file name too long");
     return 0;
+}
+
+/* ---- values that the command no longer uses ---- */
+
+static bool has_variable(const char *word, const char *name)
+{
+    auto_free char *variable = text_fmt(JOB_PARAMS_PREFIX "%s", name);
+    for (const char *at = word; (at = strstr(at, variable)); at++)
+        if (!strspn(at + strlen(variable), NAME_CHARS))
+            return true;
+    return false;
+}
+
+static bool command_uses(char *const *argv, const char *name)
+{
+    auto_json json_t *empty = json_pack("{ss}", name, "");
+    for (; *argv; argv++) {
+        auto_free char *expanded = job_params_expand(*argv, empty);
+        if (!text_same(*argv, expanded) || has_variable(*argv, name))
+            return true;
+    }
+    return false;
+}
+
+/* A value that no command has ever named is read by the program, from its variable. */
+char *job_params_mark_unused(const char *lists, char *const *before, char *const *after)
+{
+    struct text t = TEXT_INIT;
+    auto_free char *copy = text_dup(lists);
+    for (char *rest = copy, *line; (line = strsep(&rest, "\n"));) {
+        bool was_unused = *line == UNUSED_MARK;
+        line += was_unused;
+        auto_free char *name = text_ndup(line, strcspn(line, "="));
+        if ((was_unused || command_uses(before, name)) && !command_uses(after, name))
+            text_addf(&t, "%c", UNUSED_MARK);
+        text_addf(&t, "%s%s", line, rest ? "\n" : "");
+    }
+    return text_take(&t);
+}
+
+bool job_params_has_unused(const char *lists)
+{
+    static const char later[] = { '\n', UNUSED_MARK, '\0' };
+    return lists && (lists[0] == UNUSED_MARK || strstr(lists, later));
+}
+
+static json_t *marked_names(const char *lists)
+{
+    if (!job_params_has_unused(lists))
+        return NULL;
+    json_t *names = json_array();
+    auto_free char *copy = text_dup(lists);
+    for (char *rest = copy, *line; (line = strsep(&rest, "\n"));)
+        if (*line == UNUSED_MARK)
+            json_add(names, json_stringn(line + 1, strcspn(line + 1, "=")));
+    return names;
+}
+
+void job_params_put_unused(json_t *out, const char *lists, const json_t *notes)
+{
+    int at = job_notes_find(notes, JOB_PARAMS_EARLIER_COMMAND);
+    const json_t *earlier = at >= 0 ? json_array_get(notes, (size_t)at) : NULL;
+    json_t *names =
+        earlier ? json_incref(json_object_get(earlier, "unused_params")) : marked_names(lists);
+    if (names)
+        json_put(out, "unused_params", names);
 }

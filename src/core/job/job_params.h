@@ -6,6 +6,8 @@
  * indices number the combinations, with the last parameter changing fastest. A task's values depend
  * on its index alone, so nothing is stored per task, and any subset can be submitted again.
  *
+ * divvyd writes !NAME=LIST for a parameter that a correction has removed from the command.
+ *
  *     auto_json json_t *values = job_params_values("lr=0.1,0.01\nseed=1..10", 12);
  *     job_params_expand("--seed={seed}", values);    // "--seed=3"; lr is "0.01"
  */
@@ -18,6 +20,9 @@
 #define JOB_PARAMS_TEXT_MAX 8192 /* bytes of `lists` */
 #define JOB_PARAMS_PREFIX "DIVVY_PARAM_"
 #define JOB_PARAMS_LISTS UINT32_MAX /* as an index: each value is the whole list */
+
+/* The topic of the note of a task that started before the command of its array was changed. */
+#define JOB_PARAMS_EARLIER_COMMAND "command"
 
 /* Returns the number of combinations, at most JOB_ARRAY_TASKS_MAX. -EINVAL, -E2BIG. */
 int job_params_count(const char *lists, struct err *e);
@@ -40,5 +45,15 @@ struct job_command job_params_command(const struct job_command *c, const json_t 
 void task_command_done(struct job_command *c);
 /* Appends DIVVY_PARAM_NAME=VALUE for each value. */
 void job_params_add_env(char ***env, json_t *values);
+
+/* Returns `lists` with the marks that are right once the command `before` is replaced by `after`. */
+char *job_params_mark_unused(const char *lists, char *const *before, char *const *after);
+/* `lists` may be NULL. */
+bool job_params_has_unused(const char *lists);
+/*
+ * Adds the marked names to `out` as "unused_params", if there are any. A task that has run an earlier
+ * command has its own list under that key, in the note about it. `lists` and `notes` may be NULL.
+ */
+void job_params_put_unused(json_t *out, const char *lists, const json_t *notes);
 
 #endif

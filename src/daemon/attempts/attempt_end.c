@@ -126,6 +126,8 @@ static void clear(struct job *j)
     bool gets_whole_gpu = oom_rerun_on_exit(j, &fault);
     recall_end_delays(j);
     bool is_retry = !job_runs_again(j) && job_may_retry(j);
+    if (!is_retry && !job_runs_again(j))
+        oom_rerun_advise(j);
     if (is_retry && !fault.count)
         job_why(j, &fault);
     conclude(j, &fault, is_retry);

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/paths.h"
 #include "core/job/job_params.h"
+#include "core/job/own_variables.h"
 #include "core/job/start/start_retry.h"
 #include "daemon/attempts/systemd_units.h"
 #include "daemon/jobs/notes/notes.h"
@@ -55,6 +56,7 @@ int attempt_fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
         r = output_names_fill(j, s, e);
     if (r < 0)
         return r;
+    own_variables_forget(s->job.env);
     s->job.request =
         j->request; /* the stored spec is shared by the array's tasks and may have changed */
     replace_text(&s->job.account, j->account);

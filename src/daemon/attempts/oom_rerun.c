@@ -1,7 +1,11 @@
 #include "daemon/attempts/oom_rerun.h"
 
+#include <inttypes.h>
+
+#include "base/location/id_prefix.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/job_log.h"
+#include "daemon/jobs/notes/notes.h"
 #include "daemon/jobs/stop.h"
 
 static bool ran_out_of_gpu_memory(const struct job *j)
@@ -30,4 +34,29 @@ bool oom_rerun_on_exit(struct job *j, struct reason *why)
     j->gpu_estimate.peak_mib = mib;
     job_log(j, LOG_NOTE, "%s, and gets a whole GPU", cause.text);
     return true;
+}
+
+/* Several shares have no request for one whole GPU, and only batch jobs can be copied. */
+static bool could_be_copied_to_whole_gpu(const struct job *j)
+{
+    const struct placement *p = &j->attempt->place;
+    bool has_one_share = p->count == 1 && p->items[0].part.kind == ALLOCATION_SHARE;
+    return has_one_share && !j->attached && !job_is_replica(&j->facts);
+}
+
+void oom_rerun_advise(const struct job *j)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (!ran_out_of_gpu_memory(j) || !could_be_copied_to_whole_gpu(j))
+        return;
+    text_add(&t, "this job ran out of memory in its GPU share; ");
+    if (j->array_id || j->batch_id)
+        text_addf(&t,
+                  "to rerun the sweep's failures with more: divvy submit --again %s%" PRIu64
+                  " --sweep --failed --gpus 1",
+                  id_prefix(""), job_sweep_id(&j->facts));
+    else
+        text_addf(&t, "to rerun it with more: divvy submit --again %s%" PRIu64 " --gpus 1",
+                  id_prefix(""), j->id);
+    job_add_note(j, (struct job_note){ .text = t.buf });
 }

@@ -19,4 +19,7 @@
  */
 bool oom_rerun_on_exit(struct job *j, struct reason *why);
 
+/* For a job that does not run again: if it ran out of its share, notes the command that reruns it. */
+void oom_rerun_advise(const struct job *j);
+
 #endif

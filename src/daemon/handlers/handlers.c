@@ -11,6 +11,7 @@
 #include "daemon/filter/filter.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/notes/task_record.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/queue/queue.h"
 #include "daemon/store/recovery/damage.h"
@@ -210,6 +211,9 @@ static int show_job(struct daemon *d, struct route_call *c, struct err *e)
     if (r < 0)
         return r;
     json_t *j = api_job_to_json(&v, c->who);
+    if (job_is_paused(jobs_find(d, v.id)))
+        json_put_bool(j, "paused", true);
+    task_record_put_runs(j, d->store, &v);
     task_record_put_result(j, d->store, &v, c->who->uid);
     return route_reply(c, j);
 }

@@ -77,10 +77,11 @@ void job_view_add_spec(const struct job_spec *s, struct job_view *v);
 /* The spec of the job or array that a list has read last. The caller releases `spec`. */
 struct params_cache {
     uint64_t id;
-    json_t *spec;
+    json_t *spec, *notes;
     size_t batch_rows;
     char arguments[160];
 };
+void params_cache_done(struct params_cache *cache);
 /* Adds its parameters or batch arguments, borrowed from the cache, if `f`'s viewer may see them. */
 void job_view_add_params(struct store *s, const struct job_filter *f, struct params_cache *cache,
                          struct job_view *v);

@@ -18,6 +18,7 @@
 #include "daemon/store/ended_jobs.h"
 #include "daemon/store/job_dependencies.h"
 #include "daemon/store/preemptions.h"
+#include "core/job/job_params.h"
 #include "core/efficiency/job_summary.h"
 #include "core/messages/reason.h"
 
@@ -78,6 +79,12 @@ void job_view_add_spec(const struct job_spec *s, struct job_view *v)
         v->cpu_milli = s->cpu_milli;
 }
 
+void params_cache_done(struct params_cache *cache)
+{
+    json_decref(cache->spec);
+    json_decref(cache->notes);
+}
+
 void job_view_add_params(struct store *s, const struct job_filter *f, struct params_cache *cache,
                          struct job_view *v)
 {
@@ -97,6 +104,10 @@ void job_view_add_params(struct store *s, const struct job_filter *f, struct par
         cache->id = id;
     }
     v->params = json_get_text(cache->spec, "params");
+    if (job_params_has_unused(v->params) && v->attempt) { /* It may have run an earlier command. */
+        json_decref(cache->notes);
+        v->notes = cache->notes = store_job_notes(s, v->id, v->attempt);
+    }
     v->arguments =
         v->params ? NULL
                   : task_arguments(v->name, cache->spec, cache->arguments, sizeof cache->arguments);
@@ -164,8 +175,10 @@ static int add_job(const struct job_row *row, void *arg)
     enum job_visibility whom = add_details(r, &v);
     bool is_private = whom == JOB_VIEW_PRIVATE;
     auto_json json_t *notes = is_private ? store_job_notes(r->store, v.id, v.attempt) : NULL;
-    v.notes = notes;
+    if (is_private)
+        v.notes = notes;
     auto_json json_t *job = job_view_to_json(&v, whom);
+    task_record_put_runs(job, r->store, &v);
     if (is_private)
         task_record_put_result(job, r->store, &v, r->shows.viewer);
     return add(r, row->id, job);
@@ -471,7 +484,7 @@ static json_t *reply_to(struct store *s, json_t *query)
     if (code == -EILSEQ)
         code = store_explain_damage(r.store, code, &e);
     job_spec_done(&r.spec);
-    json_decref(r.params.spec);
+    params_cache_done(&r.params);
     json_put(to, "code", json_integer(code));
     json_put_text(to, "why", code < 0 ? e.text : NULL);
     json_put(to, "ids", r.ids);

@@ -290,7 +290,7 @@ void job_list_live(struct daemon *d, const struct job_filter *filter, struct api
     else
         (void)add_live_until(&l, &i, UINT64_MAX); /* a full page is flagged in the response */
     text_done(&l.indices);
-    json_decref(l.params.spec);
+    params_cache_done(&l.params);
     free(l.ids);
 }
 
@@ -356,7 +356,7 @@ static void on_ended_jobs(void *arg, json_t *reply, const struct err *e)
                                                                 .kind = DEFERRED_JOBS,
                                                                 .jobs = l.out });
         text_done(&l.indices);
-        json_decref(l.params.spec);
+        params_cache_done(&l.params);
     }
     free(w->ids);
     free(w);

@@ -8,15 +8,16 @@
 #include "base/strv.h"
 #include "core/job/job_array.h"
 #include "core/job/job_json.h"
+#include "core/job/job_params.h"
 #include "core/job/job_umask.h"
 #include "core/job/output/job_notes.h"
+#include "core/job/own_variables.h"
 #include "core/proto/job_change.h"
 #include "daemon/daemon.h"
 #include "daemon/queue/reruns.h"
 #include "daemon/store/history/job_notes.h"
 #include "daemon/store/jobs.h"
 
-#define COMMAND_TOPIC "command"
 #define ADDED_MAX 256 /* variables; each takes a search of the environment */
 
 bool corrections_requested(const json_t *change)
@@ -45,11 +46,33 @@ static void replace_variables(struct job_spec *s, char *const *variables)
 {
     char **env = strv_copy(variables);
     environment_remove_prefix(env, JOB_UMASK_PREFIX);
+    own_variables_forget(env);
     if (s->srun_tasks)
         environment_remove_prefix(env, "SLURM_");
     for (size_t i = 0, count = strv_count(s->env); i < count; i++)
         if (is_setting(s, s->env[i]))
             strv_add(&env, s->env[i]);
+    strv_free(s->env);
+    s->env = env;
+}
+
+/* Adds the variables of a shell. A map keeps this fast for the largest environments. */
+static void inherit_variables(struct job_spec *s, char *const *variables)
+{
+    auto_json json_t *added = json_object();
+    char **env = NULL;
+    for (; *variables; variables++) {
+        if (is_setting(s, *variables) || own_variables_has(s->env, *variables))
+            continue;
+        auto_free char *name = text_ndup(*variables, strcspn(*variables, "="));
+        json_put_bool(added, name, true);
+        strv_add(&env, *variables);
+    }
+    for (char **old = s->env; old && *old; old++) {
+        auto_free char *name = text_ndup(*old, strcspn(*old, "="));
+        if (!json_object_get(added, name))
+            strv_add(&env, *old);
+    }
     strv_free(s->env);
     s->env = env;
 }
@@ -62,15 +85,22 @@ static int apply_environment(json_t *environment, struct job_spec *s, struct err
     char **variables =
         fields_strv(&f, "set", FIELD_REQUIRED, keep ? ADDED_MAX : JOB_ENV_MAX, JOB_ENV_MAX);
     char **named = fields_strv(&f, "named", FIELD_OPTIONAL, JOB_ARGS_MAX, JOB_ENV_MAX);
+    char **shell = fields_strv(&f, "shell", FIELD_OPTIONAL, JOB_ENV_MAX, JOB_ENV_MAX);
     int r = fields_close(&f, FIELDS_STRICT);
+    own_variables_forget(shell);
     if (!keep)
         replace_variables(s, variables);
+    if (shell)
+        inherit_variables(s, shell);
+    for (size_t i = 0, count = strv_count(named); i < count; i++)
+        own_variables_add(&s->env, named[i]);
     for (size_t i = 0, count = keep ? strv_count(variables) : 0; i < count; i++)
         set_variable(&s->env, variables[i]);
     for (size_t i = 0, count = s->container.image ? strv_count(named) : 0; i < count; i++)
         strv_add(&s->container.env, named[i]);
     strv_free(variables);
     strv_free(named);
+    strv_free(shell);
     return r;
 }
 
@@ -80,6 +110,10 @@ static int apply_command(json_t *change, struct job_spec *s, struct err *e)
     fields_open(&f, change, "the change", e);
     char **argv = fields_strv(&f, "argv", FIELD_REQUIRED, JOB_ARGS_MAX, JOB_COMMAND_MAX);
     int r = fields_close(&f, FIELDS_LENIENT);
+    if (r == 0 && argv && s->params) {
+        auto_free char *old = (char *)s->params;
+        s->params = job_params_mark_unused(old, s->argv, argv);
+    }
     strv_free(s->argv);
     s->argv = argv;
     free((char *)take_ptr(s->script));
@@ -122,6 +156,7 @@ int corrections_apply(struct job_spec *old, json_t *change, struct job_spec *ret
 struct earlier_command {
     struct store *store;
     struct job_note note;
+    const char *params;
     struct err *err;
 };
 
@@ -131,8 +166,9 @@ static int note_task(const struct job_row *row, void *arg)
     if (row->state < JOB_STARTING || !row->last.attempt)
         return 0;
     auto_json json_t *notes = store_job_notes(c->store, row->id, row->last.attempt);
-    if (job_notes_find(notes, COMMAND_TOPIC) >= 0 || !job_notes_add(notes, c->note))
+    if (job_notes_find(notes, JOB_PARAMS_EARLIER_COMMAND) >= 0 || !job_notes_add(notes, c->note))
         return 0;
+    job_params_put_unused(json_array_get(notes, json_array_size(notes) - 1), c->params, NULL);
     return store_set_job_notes(c->store, row->id, row->last.attempt, notes, c->err);
 }
 
@@ -148,7 +184,8 @@ int corrections_note_earlier_command(struct daemon *d, uint64_t array_id, struct
         return r;
     text_add(&t, "this task started before the command was changed, and ran:");
     shell_quote_args(&t, spec.argv, strv_count(spec.argv));
-    struct earlier_command command = { d->store, { t.buf, COMMAND_TOPIC, JOB_NOTE_DETAIL }, e };
+    struct job_note note = { t.buf, JOB_PARAMS_EARLIER_COMMAND, JOB_NOTE_DETAIL };
+    struct earlier_command command = { d->store, note, spec.params, e };
     struct job_query all = { .before_id = array_id + tasks.count, .limit = (uint32_t)tasks.count };
     return store_each_job(d->store, &all, note_task, &command, e);
 }

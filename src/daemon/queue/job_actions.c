@@ -10,6 +10,7 @@
 #include "daemon/jobs/changed_by.h"
 #include "daemon/jobs/holds.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/jobs/readmission.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/jobs/start_retries.h"
@@ -77,7 +78,11 @@ static int send_signal(const struct job *j, const struct job_signal *s, struct e
             "send it from inside the job: divvy attach %s%s -- kill -s USR1 PID",
             job_label(&j->facts).text, id_prefix(""), job_label(&j->facts).text);
     int r = jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, e);
-    return r < 0 ? r : jobdir_write_signal(dir, s, e);
+    if (r == 0)
+        r = jobdir_write_signal(dir, s, e);
+    if (r == 0 && s->step == JOB_SIGNAL_NO_STEP)
+        job_record_pause(j, dir, s->signal);
+    return r;
 }
 
 static int cancel(const struct action *a, struct job *j, struct err *e)

@@ -343,7 +343,7 @@ static int move_dependent(struct daemon *d, json_t *move, struct job_spec *s, st
 }
 
 static int restore(struct daemon *d, const struct api_caller *who, const struct job_runs *runs,
-                   json_t *move, uint64_t *ret_id, struct err *e)
+                   json_t *move, uint64_t *ret_id, bool *ret_is_script, struct err *e)
 {
     AUTO(job_spec) struct job_spec s = { .name = NULL };
     AUTO(text) struct text unused = TEXT_INIT; /* only what is met or needless can be dropped */
@@ -361,6 +361,7 @@ static int restore(struct daemon *d, const struct api_caller *who, const struct 
             s.hold = JOB_HOLD_USER;
     if (runs->items[0].batch_id) /* the command belongs to the whole file */
         free((char *)take_ptr(s.on_sweep_end));
+    *ret_is_script = s.script;
     r = submit_check(d, who, &s, e);
     return r < 0 ? r : submit_enter(d, who, &s, ret_id, e);
 }
@@ -369,6 +370,7 @@ struct restored {
     uint64_t first_id;
     size_t count;
     struct text names;
+    bool has_script;
 };
 
 /* Returns true if `c` was restored. It is not tried twice. */
@@ -378,14 +380,16 @@ static bool restore_candidate(struct search *s, const struct api_caller *who, st
     AUTO(job_runs) struct job_runs runs = restorable_jobs(s, c);
     struct err e = ERR_INIT;
     uint64_t id = 0;
+    bool is_script = false;
     if (!runs.count)
         return false;
     depend_list_done(&c->depend);
-    if (restore(s->daemon, who, &runs, s->move, &id, &e) < 0) {
+    if (restore(s->daemon, who, &runs, s->move, &id, &is_script, &e) < 0) {
         text_addf(rerun_note(notes), "cannot restore #%" PRIu64 ": %s", c->id, e.text);
         return false;
     }
     add_origin(s, id);
+    done->has_script |= is_script;
     if (!done->count)
         done->first_id = id;
     if (done->count++ < RESTORED_NAMED)
@@ -412,6 +416,9 @@ uint64_t rerun_restore_dependents(struct daemon *d, const struct api_caller *who
         text_addf(rerun_note(notes), "restored what the failure had cancelled: %s", done.names.buf);
     if (done.count > RESTORED_NAMED)
         text_addf(notes, " and %zu more", done.count - RESTORED_NAMED);
+    if (done.has_script)
+        text_add(rerun_note(notes),
+                 "they run their job scripts as first submitted, without later edits");
     text_done(&done.names);
     return done.first_id;
 }

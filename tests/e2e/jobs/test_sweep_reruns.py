@@ -118,7 +118,7 @@ def test_waiting_tasks_get_a_new_command_and_variable(divvy):
     sweep = divvy.submit("--hold", "--env", "A=kept,B=old", "--param", "n=1,2", "--", "echo", "{n}")
     divvy.run("release", f"{sweep}_0")
     divvy.wait(sweep)
-    assert "has no {n}" in divvy.run("change", sweep, "--", "echo", "1").stderr
+    assert "no argument contains {n}" in divvy.run("change", sweep, "--", "echo", "1").stderr
     divvy.run("change", sweep, "--env", "B=new", "--", "sh", "-c", "echo $A $B $0", "{n}")
     divvy.run("change", "--nice", 1, "--", sweep)
     divvy.kill()

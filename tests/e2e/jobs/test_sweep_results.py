@@ -101,8 +101,8 @@ def test_a_sweep_has_not_ended_until_its_last_task_has(divvy):
 def test_each_task_counts_with_its_latest_run(divvy, box):
     job = train(divvy, box, "bad,0.1,bad2")
     ended(divvy, "--again", job, "--failed")
-    assert [row[:4] for row in rows(on_terminal(divvy, "show", job))] == [
-        ["1_0", "4_0", "bad", "failed"], ["1_1", "-", "0.1", "completed"], ["1_2", "4_2", "bad2", "failed"]]
+    assert [row[:5] for row in rows(on_terminal(divvy, "show", job))] == [
+        ["1_0", "4_0", "2", "bad", "failed"], ["1_1", "-", "1", "0.1", "completed"], ["1_2", "4_2", "2", "bad2", "failed"]]
     (box.folder / "fixed").touch()
     last = divvy.submit("--again", job, "--failed", "--begin", "now+2h")
     assert divvy.show(job)["sweep"]["state"] == "pending"

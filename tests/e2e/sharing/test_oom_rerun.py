@@ -21,6 +21,14 @@ def submit_failing(divvy, *options, error="CUDA out of memory", first=":"):
     return divvy.submit(*options, "--", "sh", "-c", script)
 
 
+def start_personal_queue(box, setting=""):
+    box.machine.up("rtx4090")
+    box.divvy.run("start")
+    file = box.divvy.root / "etc/divvy/divvy.yaml"
+    file.write_text(file.read_text() + setting)
+    box.divvy.run("reload")
+
+
 def outcome(divvy, job):
     shown = divvy.wait(job)
     return shown["state"], shown["attempt"]
@@ -30,22 +38,30 @@ def await_requeue(gpu, job):
     gpu.until(lambda: (shown := gpu.divvy.show(job))["state"] == "pending" and shown["attempt"], "it waits for its rerun")
 
 
+def test_without_the_setting_a_job_fails_and_nothing_uses_its_first_model(box):
+    assert "oom_rerun" not in box.divvy.run("setup", "--share", "--print-config").stdout
+    start_personal_queue(box)
+    job = submit_failing(box.divvy, *SHARE, "--hold", first="echo run >>runs")
+    dependent = box.divvy.submit("-d", f"afterok:{job}", "--", "true")
+    box.divvy.run("release", job)
+    assert f"divvy submit --again {job} --gpus 1" in box.divvy.run("wait", job, check=False).stderr
+    assert outcome(box.divvy, job) == ("failed", 1) and outcome(box.divvy, dependent) == ("cancelled", 0)
+
+
 @pytest.mark.unsanitized
 def test_jax_completes_and_keeps_its_request_and_first_log(box):
-    box.machine.up("rtx4090")
-    box.divvy.run("start")
+    start_personal_queue(box, ON)
     job = box.divvy.submit(*SHARE, "--output", box.folder / "out", "--", *PROGRAM, "jax")
     assert NOTICE in box.divvy.run("wait", job).stderr
     error, notice, result = (box.folder / "out").read_text().splitlines()
-    assert "RESOURCE_EXHAUSTED" in error and NOTICE in notice and result == "finished"
+    assert "RESOURCE_EXHAUSTED" in error and NOTICE in notice and "files remain" in notice and result == "finished"
     assert box.divvy.show(job)["request"]["mem_bytes"] == 7 * GIB
 
 
 @pytest.mark.slow
 @pytest.mark.unsanitized
 def test_vllm_tasks_that_count_each_others_weights_complete(box):
-    box.machine.up("rtx4090")
-    box.divvy.run("start")
+    start_personal_queue(box, ON)
     first = box.divvy.submit(*SHARE, "--array", "1-3", "--", *PROGRAM, "vllm")
     assert [outcome(box.divvy, first + i) for i in range(3)] == [("completed", 2)] * 3
 
@@ -54,7 +70,6 @@ def test_vllm_tasks_that_count_each_others_weights_complete(box):
 @pytest.mark.root
 @pytest.mark.unsanitized
 def test_a_job_that_is_killed_for_its_pool_completes_after_its_neighbor(box):
-    assert "\n" + ON in box.divvy.run("setup", "--share", "--print-config").stdout
     gpu = SharedGpu(box, "polling", config=ON + "soft_defaults: on\n")
     other = gpu.divvy.submit("--gpu-mem", "16G", "--output", "/dev/null", "--", "sleep", "600", user=ANNA)
     job = gpu.divvy.submit(*SHARE, "--", *PROGRAM, "tensorflow")

@@ -33,3 +33,19 @@
   cause: A new package that can hide a frozen module has its own note, which divvy wait also prints.
   replace:
     - [test_freeze, '"not frozen: later.py, train/__init__.py, notes.md"', '"not frozen: later.py, notes.md"']
+
+- class: wording
+  cause: A corrected command gets the warnings of a submission.
+  replace:
+    - [test_sweep_reruns, '"has no {n}"', '"no argument contains {n}"']
+
+- class: corrected
+  cause: A second run among the first run's files gave wrong results, so new configurations have no oom_rerun.
+  replace:
+    - [test_oom_rerun, 'box.divvy.run("start")', 'box.divvy.run("start"); file = box.divvy.root / "etc/divvy/divvy.yaml"; file.write_text(file.read_text() + ON); box.divvy.run("reload")']
+    - [test_oom_rerun, '"\n" + ON in box.divvy', '"\n" + ON not in box.divvy']
+
+- class: added
+  cause: The table of a sweep on a terminal has the column RUNS.
+  replace:
+    - [test_sweep_results, '[row[:4] for row in rows(on_terminal(divvy, "show", job))]', '[row[:2] + row[3:5] for row in rows(on_terminal(divvy, "show", job))]']

@@ -15,6 +15,7 @@
 #include "client/rpc/single_request.h"
 #include "client/submit/freeze_job.h"
 #include "client/submit/gpu_fraction.h"
+#include "client/submit/overwritten_variables.h"
 #include "client/submit/submission.h"
 #include "client/submit/submit_notice.h"
 #include "cmd/divvy/sweep/resume.h"
@@ -284,6 +285,7 @@ static void note_what_is_kept(struct client *c, const struct submit_call *call,
                               const struct job_view *v, const json_t *change)
 {
     job_snapshot_note_copy(&call->snapshot, &v->command);
+    correction_note_old_script(&v->command, change);
     correction_note_other_program(c, v, change);
     if (call->failed && !call->again.sweep)
         sweep_note_failure_hold_of(c, v);
@@ -334,14 +336,14 @@ static int choose_snapshot_of_copy(const struct session *s, struct submit_call *
 }
 
 /* Adds the parts of the change that depend on the job. */
-static int complete_change(const struct session *s, struct submit_call *call,
+static int complete_change(const struct session *s, struct client *c, struct submit_call *call,
                            const struct job_view *v, bool batch, json_t *change, struct err *e)
 {
     if (batch && json_object_get(change, "array"))
         return err_set(e, -EINVAL, "a batch file has no array indices or throttle");
     if (batch && call->submission.command)
         return err_set(e, -EINVAL, CORRECTION_NOT_FOR_BATCH);
-    int r = correction_put_command(v, call->submission.command, change, e);
+    int r = correction_put_command(s, c, v, call->submission.command, change, e);
     return r < 0 ? r : choose_snapshot_of_copy(s, call, v, change, e);
 }
 
@@ -378,8 +380,12 @@ static int resume_sweep(const struct session *s, struct client *c, struct submit
     sweep_add_targets(&sweep, SWEEP_HELD_BY_LIMIT, &held);
     if (client_job(c, failed.count ? failed.items[0].id : member->id, &v, &e) < 0)
         return subcommand_fail(s, &e);
-    if (complete_change(s, call, &v, sweep.of_batch, change, &e) < 0)
+    if (complete_change(s, c, call, &v, sweep.of_batch, change, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
+    AUTO(job_ids) struct job_ids changed = { .items = NULL };
+    sweep_add_targets(&sweep, SWEEP_UNSUCCESSFUL, &changed);
+    sweep_add_targets(&sweep, SWEEP_HELD_BY_LIMIT, &changed);
+    overwritten_variables_note(c, &changed, change);
     bool only_releases = held.count && !failed.count;
     int status = only_releases
                      ? print_copy(s, call, "resuming", &(struct client_submitted){ .id = sweep.id })
@@ -390,10 +396,10 @@ static int resume_sweep(const struct session *s, struct client *c, struct submit
 }
 
 /* The copy of an array is one array, so it cannot hold the corrections of single tasks. */
-static void note_omitted_runs(struct client *c, const struct job_view *member)
+static void note_omitted_runs(struct client *c, const struct job_view *member, bool batch)
 {
     AUTO(sweep) struct sweep sweep = { .tasks = NULL };
-    if (sweep_read(c, member, SWEEP_OF_BATCH, &sweep, NULL) < 0)
+    if (sweep_read(c, member, batch ? SWEEP_OF_BATCH : SWEEP_OF_ARRAY, &sweep, NULL) < 0)
         return;
     for (size_t i = 0; i < sweep.count; i++) {
         if (sweep.tasks[i].run_id == sweep.tasks[i].id)
@@ -405,12 +411,100 @@ static void note_omitted_runs(struct client *c, const struct job_view *member)
     }
 }
 
+static bool names_tasks(const json_t *change)
+{
+    const char *array = json_get_text(change, "array");
+    return array && array[0] != '%';
+}
+
+/* Copies `sources`, of which `first` is the view of the first. */
+static int copy_latest_runs(const struct session *s, struct client *c,
+                            const struct submit_call *call, const struct job_view *v,
+                            const struct job_view *first, const struct job_ids *sources,
+                            json_t *change)
+{
+    auto_json json_t *copies = json_array();
+    uint64_t batch_id = 0;
+    for (size_t i = 0; i < sources->count; i++)
+        json_add(copies, resume_change_for(v, &sources->items[i], change));
+    if (remote_job_exports_copy(s) && sources->count > 1)
+        return subcommand_usage_error(s, "only one job or array can be copied to another server, "
+                                         "and the latest runs of these tasks belong to several");
+    if (remote_job_exports_copy(s))
+        return remote_job_export_copy(s, c, first->id, json_array_get(copies, 0));
+    if (sources->count == 1 && !copies_batch(call, v))
+        return submit_copy(s, c, call, first, json_array_get(copies, 0));
+    for (size_t i = 0; i < sources->count; i++)
+        json_put_u64(json_array_get(copies, i), "id", sources->items[i].id);
+    int status = batch_submit_copies(s, c, copies, call->quiet, &batch_id);
+    if (status != STATUS_OK)
+        return status;
+    note_what_is_kept(c, call, first, change);
+    return call->wait ? wait_for_end(s, c, batch_id, true) : STATUS_OK;
+}
+
+/* Copies `v` as it was submitted, with its array or batch file. */
+static int copy_original(const struct session *s, struct client *c, const struct submit_call *call,
+                         const struct job_view *v, json_t *change)
+{
+    bool batch = copies_batch(call, v);
+    uint64_t batch_id = 0;
+    if (remote_job_exports_copy(s))
+        return remote_job_export_copy(s, c, v->id, change);
+    if (!call->failed && !names_tasks(change))
+        note_omitted_runs(c, v, batch);
+    int status =
+        batch ? batch_resubmit(s, c, v, call->failed, change, call->quiet, &batch_id) : STATUS_OK;
+    if (status != STATUS_OK)
+        return status;
+    if (!batch_id) /* also if only the dependents of a batch remain to be restored */
+        return submit_copy(s, c, call, v, change);
+    note_what_is_kept(c, call, v, change);
+    return call->wait ? wait_for_end(s, c, batch_id, true) : STATUS_OK;
+}
+
+/* The copy of a whole sweep is one new sweep, so it cannot have several sources. */
+static bool copies_reruns(const struct submit_call *call, const struct job_view *v,
+                          const struct job_ids *sources, const json_t *change)
+{
+    if (copies_batch(call, v))
+        return call->failed && sources->count;
+    if (sources->count > 1)
+        return call->failed || names_tasks(change);
+    return sources->count && sources->items[0].id != (v->array_id ? v->array_id : v->id);
+}
+
+static int copy_job(const struct session *s, struct client *c, struct submit_call *call,
+                    const struct job_view *v, json_t *change)
+{
+    AUTO(job_ids) struct job_ids sources = { .items = NULL };
+    AUTO(job_view) struct job_view latest = { .id = 0 };
+    struct err e = ERR_INIT;
+    struct resume_selection wanted = {
+        .batch = copies_batch(call, v),
+        .failed = call->failed,
+        .tasks = names_tasks(change) ? json_get_text(change, "array") : NULL,
+    };
+    if (resume_find_sources(c, v, &wanted, &sources, &e) < 0)
+        return subcommand_fail(s, &e);
+    bool of_reruns = copies_reruns(call, v, &sources, change);
+    if (of_reruns && client_job(c, sources.items[0].id, &latest, &e) < 0)
+        return subcommand_fail(s, &e);
+    if (complete_change(s, c, call, of_reruns ? &latest : v, wanted.batch, change, &e) < 0)
+        return subcommand_usage_error(s, "%s", e.text);
+    if (v->id == call->again.items[0].id) /* Several IDs are compared with each other. */
+        overwritten_variables_note(c, call->again.count > 1 ? &call->again : &sources, change);
+    if (call->failed)
+        json_put_bool(change, "failed", true);
+    return of_reruns ? copy_latest_runs(s, c, call, v, &latest, &sources, change)
+                     : copy_original(s, c, call, v, change);
+}
+
 static int submit_copies(const struct session *s, struct client *c, struct submit_call *call,
                          uint64_t id, json_t *change)
 {
     AUTO(job_view) struct job_view v = { .id = 0 };
     struct err e = ERR_INIT;
-    uint64_t batch_id = 0;
     if (client_job(c, id, &v, &e) < 0)
         return subcommand_fail(s, &e);
     bool batch = copies_batch(call, &v);
@@ -428,22 +522,7 @@ static int submit_copies(const struct session *s, struct client *c, struct submi
                       v.id);
         return subcommand_fail(s, &e);
     }
-    if (complete_change(s, call, &v, batch, change, &e) < 0)
-        return subcommand_usage_error(s, "%s", e.text);
-    if (call->failed)
-        json_put_bool(change, "failed", true);
-    if (remote_job_exports_copy(s))
-        return remote_job_export_copy(s, c, v.id, change);
-    if (call->again.sweep)
-        note_omitted_runs(c, &v);
-    int status =
-        batch ? batch_resubmit(s, c, &v, call->failed, change, call->quiet, &batch_id) : STATUS_OK;
-    if (status != STATUS_OK)
-        return status;
-    if (!batch_id) /* also if only the dependents of a batch remain to be restored */
-        return submit_copy(s, c, call, &v, change);
-    note_what_is_kept(c, call, &v, change);
-    return call->wait ? wait_for_end(s, c, batch_id, true) : STATUS_OK;
+    return copy_job(s, c, call, &v, change);
 }
 
 static int submit_copy_from_server(const struct session *s, const struct submit_call *call)
@@ -458,6 +537,7 @@ static int submit_copy_from_server(const struct session *s, const struct submit_
     if (!c)
         return status;
     client_set_fail_fast(c, call->wait);
+    correction_note_old_script(&spec.command, NULL);
     status = submission_send(s, c, &spec, &job);
     if (status == STATUS_OK)
         status = print_submitted(s, c, call, &spec, &job);
@@ -480,7 +560,7 @@ static const char *again_usage_error(const struct session *s, const struct submi
     bool id_has_tasks = false;
     for (size_t i = 0; i < call->again.count; i++)
         id_has_tasks |= call->again.items[i].indices != NULL;
-    bool names_tasks = id_has_tasks || array_has_tasks;
+    bool has_tasks = id_has_tasks || array_has_tasks;
     bool has_stray_word = call->submission.command && !call->submission.quoted;
     if (has_stray_word)
         return "each --again takes one job ID; write -- before a new command";
@@ -491,7 +571,7 @@ static const char *again_usage_error(const struct session *s, const struct submi
         return "--time: with --again, give an absolute limit, such as 4h";
     if (array_has_tasks && id_has_tasks)
         return "name the tasks either in --again or with --array, not both";
-    if (call->failed && names_tasks)
+    if (call->failed && has_tasks)
         return "--failed selects the tasks; do not name any";
     return NULL;
 }

@@ -27,6 +27,9 @@ static json_t *task_to_json(const struct task_result *r)
     json_put_text(j, "log_error", r->error);
     json_put_text(j, "reason", r->reason);
     json_put_text(j, "output", r->output);
+    json_put_u64(j, "runs", r->runs);
+    json_put(j, "unused_params", r->unused_params ? json_incref(r->unused_params) : json_array());
+    json_put_text(j, "corrected_command", r->corrected_command);
     return j;
 }
 
@@ -83,6 +86,14 @@ static void add_text_cell(struct text *t, const char *s)
         csv_add(t, s);
 }
 
+static void add_names_cell(struct text *t, const json_t *names)
+{
+    AUTO(text) struct text cell = TEXT_INIT;
+    for (size_t i = 0; i < json_array_size(names); i++)
+        text_addf(&cell, "%s%s", i ? " " : "", json_string_value(json_array_get(names, i)));
+    add_text_cell(t, cell.len ? cell.buf : NULL);
+}
+
 static void add_numbers(struct text *t, const struct task_result *r)
 {
     text_add(t, ",");
@@ -109,8 +120,8 @@ void results_add_csv(struct text *t, const struct task_results *l)
     {
         text_addf(t, ",param_%s", name);
     }
-    text_add(t,
-             ",state,exit_status,seconds,gpu_mem_peak_bytes,last_line,log_error,reason,output\n");
+    text_add(t, ",state,exit_status,seconds,gpu_mem_peak_bytes,last_line,log_error,reason,output"
+                ",runs,unused_params,corrected_command\n");
     for (size_t i = 0; i < l->count; i++) {
         const struct task_result *r = &l->items[i];
         text_addf(t, "%" PRIu64 ",%s", r->id,
@@ -127,6 +138,9 @@ void results_add_csv(struct text *t, const struct task_results *l)
         add_text_cell(t, r->error);
         add_text_cell(t, r->reason);
         add_text_cell(t, r->output);
+        text_addf(t, ",%" PRIu32, r->runs);
+        add_names_cell(t, r->unused_params);
+        add_text_cell(t, r->corrected_command);
         text_add(t, "\n");
     }
 }

@@ -8,7 +8,7 @@
 #include "client/render/table_fit.h"
 
 #define RERUN_COLUMN 1
-#define FIRST_LABEL_COLUMN 2
+#define FIRST_LABEL_COLUMN 3
 #define HEAD_DIVISOR 4     /* a cut result keeps this part of its room for its start */
 #define MESSAGE_COLUMNS 24 /* of an error or a reason, for which other columns make room */
 #define BAR_BYTES " #123456789▏▎▍▌▋▊▉█"

@@ -11,7 +11,7 @@
 #include "client/render/table.h"
 
 /*
- * `t` has the ID, the rerun, any names or values, the state, the time, the memory and the last line.
+ * `t` has the ID, the rerun, the runs, any names or values, the state, the time, the memory and the last line.
  * is_result[row] is false if that line is an error or a reason, whose start matters most. With
  * `has_headline`, the states are also shown above the table.
  */

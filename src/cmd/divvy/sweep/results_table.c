@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/location/id_prefix.h"
+#include "client/render/job_name.h"
 #include "client/render/table.h"
 #include "cmd/divvy/sweep/results_layout.h"
 #include "cmd/divvy/sweep/note_groups.h"
@@ -80,6 +81,24 @@ static bool has_reruns(const struct task_results *l)
     return false;
 }
 
+static bool has_second_runs(const struct task_results *l)
+{
+    for (size_t i = 0; i < l->count; i++)
+        if (l->items[i].runs > 1)
+            return true;
+    return false;
+}
+
+static void add_value(struct table *t, const struct task_result *r, const char *name)
+{
+    const char *value = json_get_text(r->params, name);
+    const char *mark = job_name_param_mark(r->unused_params, name);
+    if (value && mark[0])
+        table_cellf(t, "%s%s", value, mark);
+    else
+        table_cell(t, value);
+}
+
 /* Returns the number of rows. */
 static size_t draw_rows(const struct sweep *s, const struct task_results *l,
                         const struct screen *screen, struct text *out)
@@ -93,6 +112,7 @@ static size_t draw_rows(const struct sweep *s, const struct task_results *l,
     json_t *columns = by_name ? NULL : params;
     table_column(&t, s->array ? "TASK" : "JOB", 0);
     table_column(&t, "RERUN", has_reruns(l) ? 0 : TABLE_HIDDEN);
+    table_column(&t, "RUNS", has_second_runs(l) ? TABLE_RIGHT : TABLE_HIDDEN);
     if (by_name)
         table_column(&t, "NAME", TABLE_TRUNCATE | TABLE_ELIDE_COMMON);
     json_object_foreach(columns, name, value)
@@ -113,11 +133,12 @@ static size_t draw_rows(const struct sweep *s, const struct task_results *l,
             table_cellf(&t, "%s%s", id_prefix(""), r->rerun.text);
         else
             table_cell(&t, NULL);
+        table_cellf(&t, "%" PRIu32, r->runs);
         if (by_name)
             table_cell(&t, r->name);
         json_object_foreach(columns, name, value)
         {
-            table_cell(&t, json_get_text(r->params, name));
+            add_value(&t, r, name);
         }
         add_outcome(&t, r, r->state != JOB_PENDING || seen[JOB_PENDING] == 1);
     }

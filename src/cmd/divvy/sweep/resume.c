@@ -1,5 +1,98 @@
 #include "cmd/divvy/sweep/resume.h"
 
+#include <string.h>
+
+#include "core/job/job_array.h"
+
+static void record_submission(size_t task, const struct job_view *run, void *submissions)
+{
+    ((uint64_t *)submissions)[task] = run->array_id ? run->array_id : run->id;
+}
+
+/* Moves the indices that belong to the same submission as the one at `first` to a new item. */
+static void add_group(const struct job_array *tasks, uint64_t *submissions, size_t first,
+                      struct job_ids *ret)
+{
+    struct text t = TEXT_INIT;
+    auto_free uint32_t *indices = mem_new(tasks->count * sizeof *indices);
+    uint64_t id = submissions[first];
+    size_t count = 0;
+    for (size_t i = first; i < tasks->count; i++) {
+        if (submissions[i] != id)
+            continue;
+        indices[count++] = tasks->indices[i];
+        submissions[i] = 0;
+    }
+    job_array_add_text(&t, indices, count);
+    job_ids_add(ret, id);
+    ret->items[ret->count - 1].indices = text_take(&t);
+}
+
+static int find_latest_runs(struct client *c, const struct job_view *v, const char *tasks,
+                            struct job_ids *ret, struct err *e)
+{
+    AUTO(sweep) struct sweep sweep = { .tasks = NULL };
+    AUTO(job_array) struct job_array selected = { .indices = NULL };
+    if (!v->array) {
+        job_ids_add(ret, v->rerun.id ? v->rerun.id : v->id);
+        return 0;
+    }
+    int r = job_array_parse(tasks ? tasks : v->array, &selected, e);
+    if (r == 0)
+        r = sweep_read(c, v, SWEEP_OF_ARRAY, &sweep, e);
+    if (r < 0)
+        return r;
+    auto_free bool *was_rerun = mem_new((sweep.count + 1) * sizeof *was_rerun);
+    auto_free uint64_t *of_tasks = mem_new((sweep.count + 1) * sizeof *of_tasks);
+    auto_free uint64_t *of_selected = mem_new(selected.count * sizeof *of_selected);
+    for (size_t i = 0; i < sweep.count; i++)
+        was_rerun[i] = sweep.tasks[i].run_id != sweep.tasks[i].id;
+    r = sweep_each_run(c, &sweep, was_rerun, record_submission, of_tasks, e);
+    for (size_t i = 0; i < selected.count; i++) /* also the indices that the array lacks */
+        of_selected[i] = v->array_id;
+    for (size_t i = 0; i < sweep.count; i++) {
+        int64_t at = job_array_position(&selected, sweep.tasks[i].array_index);
+        if (at >= 0 && of_tasks[i])
+            of_selected[at] = of_tasks[i];
+    }
+    for (size_t i = 0; r == 0 && i < selected.count; i++)
+        if (of_selected[i])
+            add_group(&selected, of_selected, i, ret);
+    return r;
+}
+
+int resume_find_sources(struct client *c, const struct job_view *v,
+                        const struct resume_selection *wanted, struct job_ids *ret, struct err *e)
+{
+    AUTO(sweep) struct sweep sweep = { .tasks = NULL };
+    if (!wanted->batch && !wanted->failed)
+        return find_latest_runs(c, v, wanted->tasks, ret, e);
+    int r = sweep_read(c, v, wanted->batch ? SWEEP_OF_BATCH : SWEEP_OF_ARRAY, &sweep, e);
+    if (r == 0 && wanted->failed)
+        sweep_add_targets(&sweep, SWEEP_UNSUCCESSFUL, ret);
+    for (size_t i = 0; r == 0 && !wanted->failed && i < sweep.count; i++)
+        if (!sweep.tasks[i].array_id || sweep.tasks[i].array_id == sweep.tasks[i].id)
+            job_ids_add(ret, sweep.tasks[i].id);
+    return r;
+}
+
+json_t *resume_change_for(const struct job_view *v, const struct job_id_arg *source, json_t *change)
+{
+    json_t *copy = json_copy(change);
+    const char *typed = json_get_text(change, "array");
+    if (!source->indices)
+        return copy;
+    if (json_object_get(change, "failed")) {
+        json_put_text(copy, "indices", source->indices);
+        return copy;
+    }
+    const char *throttle = strchrnul(typed ? typed : v->array, '%');
+    auto_free char *array =
+        text_fmt("%s%s", source->indices, text_same(throttle, "%0") ? "" : throttle);
+    json_put_text(copy, "array", array);
+    return copy;
+}
+
 json_t *resume_copies(const struct job_ids *failed, json_t *change)
 {
     json_t *copies = json_array();

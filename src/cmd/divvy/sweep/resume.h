@@ -1,5 +1,5 @@
 /*
- * resume.h - the steps of `divvy submit --again ID --sweep --failed`.
+ * resume.h - the steps of a rerun, such as `divvy submit --again ID --sweep --failed`.
  *
  * The command copies the latest run of each unsuccessful task, so an earlier correction stays. It then
  * gives the same options to the tasks that --max-failures holds, and releases them.
@@ -8,6 +8,23 @@
 #define DIVVY_CMD_DIVVY_SWEEP_RESUME_H
 
 #include "client/command/sweep_targets.h"
+
+/* What --again selects, beside the job that it names. */
+struct resume_selection {
+    bool batch;        /* the whole batch file */
+    bool failed;       /* only what did not complete in its latest run */
+    const char *tasks; /* as in --array; NULL: all */
+};
+
+/*
+ * Appends the jobs and arrays that have the latest runs of the selected tasks of `v`, with the tasks'
+ * indices where they are needed. For all of a batch file, it appends the original lines.
+ */
+int resume_find_sources(struct client *c, const struct job_view *v,
+                        const struct resume_selection *wanted, struct job_ids *ret, struct err *e);
+/* Returns a copy of `change` that selects the tasks of one of these sources. */
+json_t *resume_change_for(const struct job_view *v, const struct job_id_arg *source,
+                          json_t *change);
 
 /* Returns the items for POST /v1/batch/again: `change` for each job or array of `failed`. */
 json_t *resume_copies(const struct job_ids *failed, json_t *change);

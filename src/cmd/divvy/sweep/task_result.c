@@ -5,11 +5,15 @@
 #include <string.h>
 
 #include "base/macros.h"
+#include "base/parse/shell_quote.h"
+#include "base/strv.h"
 #include "client/command/job_output.h"
 #include "client/render/job_name.h"
 #include "client/render/job_status_message.h"
 #include "client/render/table.h"
 #include "core/job/job_array.h"
+#include "core/job/job_params.h"
+#include "core/job/output/job_notes.h"
 #include "host/jobdir/output_result.h"
 
 #define LINE_COLUMNS 1000
@@ -17,6 +21,8 @@
 void task_result_done(struct task_result *r)
 {
     json_decref(r->params);
+    json_decref(r->unused_params);
+    free(r->corrected_command);
     free(r->name);
     free(r->output);
     free(r->last_line);
@@ -92,6 +98,25 @@ static char *reason_of(const struct job_view *v)
     return after_id ? printable(text_dup(after_id + 1)) : NULL;
 }
 
+/* A list has "runs" only for jobs that have ended. */
+static uint32_t runs_of(const struct job_view *v)
+{
+    if (json_object_get(v->json, "runs"))
+        return (uint32_t)json_get_integer(v->json, "runs");
+    bool last_has_started = v->start_wall_us || v->state == JOB_PENDING;
+    return last_has_started || !v->attempt ? v->attempt : v->attempt - 1;
+}
+
+static char *corrected_command_of(const struct job_view *v)
+{
+    struct text t = TEXT_INIT;
+    bool ran_another = job_notes_find(v->notes, JOB_PARAMS_EARLIER_COMMAND) >= 0;
+    if (!json_object_get(v->json, "unused_params") || ran_another)
+        return NULL;
+    shell_quote_args(&t, v->argv, strv_count(v->argv));
+    return printable(text_take(&t));
+}
+
 void task_result_make(const struct job_view *v, struct task_result *ret)
 {
     bool started = v->start_wall_us && v->state != JOB_PENDING;
@@ -105,6 +130,9 @@ void task_result_make(const struct job_view *v, struct task_result *ret)
         .duration_us = started ? MAX_OF(end_us - v->start_wall_us, 0) : -1,
         .gpu_mem_peak_bytes = v->exit.gpu_mem_peak_bytes,
         .params = json_incref(json_object_get(v->json, "params")),
+        .unused_params = json_incref(json_object_get(v->json, "unused_params")),
+        .corrected_command = corrected_command_of(v),
+        .runs = runs_of(v),
         .name = job_name_in_full(v),
         .reason = reason_of(v),
     };
@@ -127,6 +155,7 @@ int task_results_add(struct client *c, struct task_results *l, const struct job_
     task_result_make(rerun.id ? &rerun : v, result);
     if (rerun.id) {
         result->rerun = job_label(&rerun.facts);
+        result->runs = MAX_OF(result->runs, runs_of(v));
         result->id = v->id;
         result->array_id = v->array_id;
         result->array_index = v->array_index;
@@ -170,6 +199,7 @@ static void fill_slot(size_t position, const struct job_view *run, void *arg)
     if (task->run_id == task->id)
         return;
     result->rerun = job_label(&run->facts);
+    result->runs = MAX_OF(result->runs, task->runs);
     result->id = task->id;
     result->array_id = task->array_id;
     result->array_index = task->array_index;

@@ -23,8 +23,11 @@ struct task_result {
     int64_t duration_us;         /* of its latest attempt, so far; -1: it has not started */
     uint64_t gpu_mem_peak_bytes; /* 0: not known */
     json_t *params;              /* an object of strings; may be NULL */
-    char *name;                  /* with its values or arguments */
-    char *output;                /* the path of its log */
+    json_t *unused_params;   /* the names of those that its command no longer uses; may be NULL */
+    char *corrected_command; /* with unused_params */
+    uint32_t runs;           /* how often the task has started, with its reruns */
+    char *name;              /* with its values or arguments */
+    char *output;            /* the path of its log */
     char *last_line;
     char *error; /* the line of its log that says why it failed */
     char *

@@ -9,7 +9,10 @@
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/store/history/job_notes.h"
+#include "daemon/store/history/job_runs.h"
 #include "host/jobdir/pytorch_hook.h"
+
+#define FILES_REMAIN "the first run's files remain, and the program may skip, extend or reuse them"
 
 static json_t *load(const struct job *j)
 {
@@ -99,11 +102,19 @@ const char *job_rerun_notice(const struct job *j)
 {
     if (job_share_is_replaced(j))
         return "this job ran out of memory in its GPU share, so it was started again on a whole "
-               "GPU. Next time, request --gpus 1 or a larger --gpu-mem";
+               "GPU. Next time, request --gpus 1 or a larger --gpu-mem. Check the "
+               "results: " FILES_REMAIN;
     if (j->auto_rerun && j->request.auto_mem)
         return "the size from --gpu-mem auto was too small; running again on a whole GPU. Next "
-               "time, request --gpus 1";
+               "time, request --gpus 1. Check the results: " FILES_REMAIN;
     return NULL;
+}
+
+static bool has_run_before(const struct job *j)
+{
+    if (j->attempts > 1 && store_count_runs(j->daemon->store, j->id))
+        return true;
+    return j->copy_of && store_original_has_run(j->daemon->store, &j->facts);
 }
 
 void job_add_launch_notes(const struct job *j, const struct jobdir_spec *spec)
@@ -113,4 +124,7 @@ void job_add_launch_notes(const struct job *j, const struct jobdir_spec *spec)
         advise(j, "--no-shim is ignored, because this server now requires the CUDA shim");
     if (spec->first_line)
         advise(j, spec->first_line);
+    else if (has_run_before(j))
+        job_add_note(j, (struct job_note){ .text = "this job has run before; " FILES_REMAIN,
+                                           .kind = JOB_NOTE_DETAIL });
 }

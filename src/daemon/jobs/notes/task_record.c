@@ -8,7 +8,9 @@
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/store/ended_jobs.h"
+#include "daemon/store/history/job_notes.h"
 #include "daemon/store/history/job_results.h"
+#include "daemon/store/history/job_runs.h"
 #include "host/jobdir/output_result.h"
 
 #define ARGUMENTS_SIZE 1024
@@ -37,10 +39,13 @@ static void record_values(const struct job *j, json_t *record)
                                   NULL) < 0)
         return;
     json_t *values = job_params_values(json_get_text(spec, "params"), j->array_index);
-    if (values)
+    if (values) {
+        auto_json json_t *notes = store_job_notes(j->daemon->store, j->id, j->attempts);
         json_put(record, "params", values);
-    else if (task_arguments(j->name, spec, arguments, sizeof arguments))
+        job_params_put_unused(record, json_get_text(spec, "params"), notes);
+    } else if (task_arguments(j->name, spec, arguments, sizeof arguments)) {
         json_put_text(record, "arguments", arguments);
+    }
 }
 
 /* A sweep's table can tell whether its tasks share a log. The history cannot, so it omits those. */
@@ -92,7 +97,9 @@ void task_record_put(json_t *out, const json_t *record, uid_t owner, const struc
 {
     if (!f->sees_all && f->viewer != owner)
         return;
+    (void)json_object_del(out, "unused_params"); /* The command may have changed since. */
     copy_key(out, record, "params");
+    copy_key(out, record, "unused_params");
     copy_key(out, record, "arguments");
     if (!f->brief && may_see_result(f->viewer, owner))
         copy_key(out, record, "result");
@@ -105,4 +112,10 @@ void task_record_put_result(json_t *out, struct store *s, const struct job_view 
     json_t *result = store_result(s, v->id, v->attempt);
     if (result)
         json_put(out, "result", result);
+}
+
+void task_record_put_runs(json_t *out, struct store *s, const struct job_view *v)
+{
+    if (v->rerun_id || v->attempt > 1)
+        json_put_u64(out, "runs", store_count_runs(s, v->id));
 }
