@@ -117,6 +117,7 @@ struct facts {
     char *policy_changes; /* the edits that update an earlier release's policy, or NULL */
     char **open_accounts; /* the warnings about accounts in which users can pass a limit */
     enum fact confines;   /* confine_containers; unknown unless Docker's socket exists */
+    bool docker_is_down;  /* jobs may use Docker, and nothing listens on its socket */
     char *shim_warning;   /* why the CUDA shim is enabled but not used, or NULL */
     char **departed;      /* divvyd's warnings about services and bookings of departed users */
     char **failed_starts; /* divvyd's warnings about jobs that the host keeps from starting */

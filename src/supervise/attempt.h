@@ -13,6 +13,7 @@
 #include "core/job/output/job_notes.h"
 #include "host/jobdir/jobdir.h"
 #include "supervise/attach_server.h"
+#include "supervise/container/docker_watch.h"
 #include "supervise/notes/note_pipes.h"
 #include "supervise/signals/task_stop.h"
 #include "supervise/signals/termination.h"
@@ -59,6 +60,8 @@ struct attempt {
     json_t *notes;                           /* see attempt_add_note; NULL: none */
     bool wants_advice;                       /* `divvy run` writes to a terminal or a notebook */
     struct note_pipe note_pipes[NOTE_PIPES]; /* from `started` until the loop has ended */
+    struct docker_watch docker;
+    int64_t docker_stopped_us; /* when Docker's stop ended a container of the job; 0: it has not */
     struct shell_guard shell_guard;
     struct worker_guard workers;
     int64_t listen_at_us; /* when to create a batch job's attach socket; 0: not scheduled */

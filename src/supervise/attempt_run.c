@@ -119,6 +119,13 @@ static int open_session(struct attempt *a, struct err *e)
     return r;
 }
 
+static int prepare_containers(struct attempt *a, struct err *e)
+{
+    int r = container_dir_create(a->spec, a->dir, e);
+    a->later = r == -EAGAIN && a->spec->may_wait;
+    return r;
+}
+
 static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
 {
     int r = listen_early(a, e);
@@ -147,11 +154,12 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
     if (r == 0)
         a->started.output_start = output_find_start(s);
     if (r == 0)
-        r = container_dir_create(s, a->dir, e);
+        r = prepare_containers(a, e);
     if (r == 0)
         r = spawn_tasks(a, e);
     if (r < 0)
         return r;
+    docker_watch_open(&a->docker, s, a->running);
     KILLPOINT(SUPERVISE_HELD);
     /* An attached job needs no sync: it waits for its client, which a reboot would end. */
     r = jobdir_write_started(a->dir, &a->started, !s->job.attached, e);
@@ -262,6 +270,7 @@ int attempt_run(int dir, struct jobdir_spec *spec, struct err *e)
                          .tree = TREE_INIT,
                          .session = SESSION_INIT,
                          .attach = ATTACH_INIT,
+                         .docker = DOCKER_WATCH_INIT,
                          .limit_us = spec->job.limit_us,
                          .ending = { .kill_grace_us = spec->kill_grace_us },
                          .first_failed = -1 };
@@ -282,6 +291,7 @@ int attempt_run(int dir, struct jobdir_spec *spec, struct err *e)
         abandon(&a, &why);
     }
     r = finish(&a, r == 0, e);
+    docker_watch_done(&a.docker);
     jobdir_started_done(&a.started);
     for (size_t i = 0; i < a.spec->task_count; i++)
         worker_guard_done(&a.tasks[i].stop.workers);

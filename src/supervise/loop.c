@@ -20,6 +20,7 @@ enum {
     FD_TIMER,
     FD_TREE,
     FD_OOM,
+    FD_DOCKER,
     FD_NOTES,
     FD_ATTACH = FD_NOTES + NOTE_PIPES,
     FD_EXECS = FD_ATTACH + ATTACH_FDS,
@@ -168,6 +169,7 @@ static size_t fill_fds(const struct attempt *a, const struct loop *l, struct pol
     fds[FD_TREE] =
         (struct pollfd){ .fd = a->running == 0 ? a->tree.events : -1, .events = POLLPRI };
     fds[FD_OOM] = (struct pollfd){ .fd = a->tree.oom, .events = POLLIN };
+    fds[FD_DOCKER] = (struct pollfd){ .fd = a->docker.clients, .events = POLLIN };
     for (size_t i = 0; i < NOTE_PIPES; i++)
         fds[FD_NOTES + i] = (struct pollfd){ .fd = a->note_pipes[i].fd, .events = POLLIN };
     attach_fds(&a->attach, &fds[FD_ATTACH]);
@@ -200,7 +202,9 @@ static void run_iteration(struct attempt *a, const struct loop *l, const struct 
     check_empty(a);
     if (a->stage != STAGE_DONE)
         attempt_tick(a, clock_now().boot_us);
-    read_note_pipes(a); /* last, so that it also follows the end of the last process */
+    /* These are last, so that they also follow the end of the last process. */
+    stops_check_docker(a);
+    read_note_pipes(a);
 }
 
 void loop_run(const struct loop *l, struct attempt *a)

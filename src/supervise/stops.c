@@ -16,6 +16,9 @@
 #define AT_LIMIT_PART 0.95                 /* a peak above this part of a limit has reached it */
 /* The workers of a server that has crashed have nothing to save, and delay its replacement. */
 #define REPLICA_LEFTOVERS_US CLOCK_SECOND
+/* A script that goes on for longer without its container has not ended with it. */
+#define DOCKER_AFTERMATH_US CLOCK_MINUTE
+#define DOCKER_STOPPED "Docker was stopped or restarted while the job's container was running"
 
 /* ---- the sentence ---- */
 
@@ -244,6 +247,40 @@ void stops_leftovers(struct attempt *a)
     if (leftovers_use_gpu(&left) && !a->wants_advice) /* a terminal has just had the note */
         tell(a, STOP_LEFTOVERS, list);
     stops_apply(a, STOP_LEFTOVERS, list);
+}
+
+/* ---- Docker ---- */
+
+static void end_after_docker_stop(struct attempt *a)
+{
+    explain(a, STOP_SHUTDOWN, DOCKER_STOPPED);
+    a->stop = JOBDIR_STOP_EXTERNAL;
+    a->failure_kind = EXIT_INTERRUPTED;
+    text_fit(a->failure, sizeof a->failure, DOCKER_STOPPED);
+    if (a->stage <= STAGE_LINGERING) /* with live-restore, a container outlives its client */
+        attempt_send_signals(a, SIGTERM);
+}
+
+void stops_check_docker(struct attempt *a)
+{
+    if (a->stop != JOBDIR_STOP_NONE || a->failure_kind != EXIT_NONE) {
+        docker_watch_done(&a->docker); /* the result is settled */
+        return;
+    }
+    bool stopped = docker_watch_poll(&a->docker, a->spec, a->running);
+    if (stopped && job_container_is_docker(&a->spec->job.container)) {
+        end_after_docker_stop(a);
+        return;
+    }
+    int64_t now_us = clock_now().boot_us;
+    if (stopped) {
+        a->docker_stopped_us = now_us;
+        attempt_add_note(a, DOCKER_STOPPED "; that container's work may be incomplete",
+                         JOB_NOTE_ADVICE);
+    }
+    bool is_recent = a->docker_stopped_us && now_us - a->docker_stopped_us < DOCKER_AFTERMATH_US;
+    if (is_recent && a->running == 0)
+        end_after_docker_stop(a);
 }
 
 /* ---- RAM ---- */

@@ -31,6 +31,12 @@ void stops_task_failed(struct attempt *a, unsigned task);
  * sentence only if one of them uses the GPU.
  */
 void stops_leftovers(struct attempt *a);
+/*
+ * Ends the attempt as after a fault of the host if Docker's stop has ended its container. A job that
+ * started the container itself is not stopped: it gets a note, and that result only if it ends
+ * within a minute. It can block (docker_watch_poll).
+ */
+void stops_check_docker(struct attempt *a);
 /* If the OOM killer has taken a process of the task, explains that once and kills the others. */
 void stops_check_oom_kills(struct attempt *a, unsigned task);
 /* The same for all tasks. Also stops those that must give up RAM, and sets `oom_us`. */

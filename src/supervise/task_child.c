@@ -30,6 +30,7 @@
 #include "supervise/container/podman_apptainer.h"
 #include "supervise/container/python_path.h"
 #include "supervise/container/docker.h"
+#include "supervise/container/docker_workdir.h"
 #include "supervise/batch_script_source.h"
 #include "supervise/snapshot/changed_files.h"
 #include "supervise/snapshot/frozen_job.h"
@@ -474,6 +475,8 @@ static void pass_script(struct child *c)
 static _Noreturn void run_runtime(struct child c)
 {
     struct err e = ERR_INIT;
+    if (c.client)
+        docker_workdir_enter_as_user(c.spec, &c.runtime_argv);
     if (c.cache_argv)
         docker_add_linker_cache(c.spec, c.task, c.cache_argv, &c.runtime_argv);
     if (text_same(file_base_name(c.runtime_argv[0]), "podman"))

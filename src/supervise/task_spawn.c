@@ -306,20 +306,20 @@ static int prepare_docker_env(struct plan *plan, int *ret_fd, struct err *e)
 static int prepare_docker(struct plan *plan, int *ret_fd, struct err *e)
 {
     const struct task_setup *p = plan->p;
-    AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
+    auto_free char *program = NULL;
     AUTO(docker_host) struct docker_host d = DOCKER_HOST_INIT;
     plan->client = true;
-    int r = container_find_runtime(&p->spec->job.container, &h, e);
+    int r = docker_find_client(p->spec, &program, e);
     if (r == 0 && p->inside) {
-        plan->runtime_argv = docker_exec_argv(p->spec, p->task, h.program);
+        plan->runtime_argv = docker_exec_argv(p->spec, p->task, program);
     } else if (r == 0) {
         r = docker_probe(p->spec, p->cgroup, p->task, &d, e);
         if (r == 0)
             r = docker_script(p, &d, e);
         if (r == 0)
-            r = docker_run_argv(p->spec, p->task, &d, h.program, &plan->runtime_argv, e);
+            r = docker_run_argv(p->spec, p->task, &d, program, &plan->runtime_argv, e);
         if (r == 0)
-            plan->cache_argv = docker_cache_argv(p->spec, p->task, &d, h.program);
+            plan->cache_argv = docker_cache_argv(p->spec, p->task, &d, program);
         plan->reach = take_ptr(d.reach);
     }
     return r < 0 ? r : prepare_docker_env(plan, ret_fd, e);

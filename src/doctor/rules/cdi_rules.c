@@ -86,10 +86,21 @@ static void docker_outside_jobs(const struct facts *f, struct findings *ret)
     finding_next(x, "divvy gpus");
 }
 
+static void docker_down(const struct facts *f, struct findings *ret)
+{
+    if (!f->docker_is_down)
+        return;
+    struct finding *x = finding_add(ret, "Docker is not running");
+    finding_why(x, "Batch jobs with a Docker container wait for it, for up to a day. Jobs that "
+                   "call 'docker run' themselves fail.");
+    finding_next(x, "sudo systemctl start docker");
+}
+
 const struct rule container_rules[] = {
     { "cdi-old-driver", SEVERITY_TROUBLE, cdi_old_driver },
     { "cdi-old-slices", SEVERITY_TROUBLE, cdi_old_slices },
     { "cdi-missing", SEVERITY_NOTE, cdi_missing },
+    { "docker-down", SEVERITY_TROUBLE, docker_down },
     { "docker-outside-jobs", SEVERITY_ADVICE, docker_outside_jobs },
     { NULL },
 };

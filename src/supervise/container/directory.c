@@ -40,7 +40,9 @@ static int write_hook(char *const *argv, int dir, struct err *e)
 
 static int write_names(const struct jobdir_spec *s, int dir, struct err *e)
 {
-    auto_free char *home = docker_home(s);
+    auto_free char *home = NULL;
+    if (docker_find_home(s, &home, e) < 0)
+        return -EAGAIN;
     const char *name = s->user ? s->user : "user";
     auto_free char *users = text_fmt("root:x:0:0::/root:/bin/sh\n%s:x:%u:%u::%s:/bin/sh\n", name,
                                      s->uid, s->gid, home ? home : DOCKER_SPARE_HOME);
@@ -60,6 +62,7 @@ static int install_wrapper(const struct jobdir_spec *s, int jobdir, int dir, str
     if (mkdirat(dir, "bin", 0755) < 0 || symlinkat("/dev/null", dir, "alive") < 0)
         return err_sys(e, "cannot write to %s", s->container_dir);
     if (!add_fifo(dir, CONTAINER_DIR_PODMAN_USED, 0, s->uid) ||
+        !add_fifo(dir, CONTAINER_DIR_DOCKER_CLIENTS, S_IRUSR | S_IWUSR, s->uid) ||
         !add_fifo(dir, CONTAINER_DIR_NOTES, S_IRUSR | S_IWUSR, s->uid))
         return err_sys(e, "cannot write to %s", s->container_dir);
     for (char **name = s->wrapped; name && *name; name++) {

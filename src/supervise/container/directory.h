@@ -6,6 +6,7 @@
  *   bin/                links to the wrapper (wrapper.h), first in the job's PATH
  *   spec.json           the wrapper's copy of the spec
  *   podman-used         a FIFO, which the wrapper makes readable when it runs podman
+ *   docker-clients      a FIFO, which the job's own Docker clients hold open (docker_watch.h)
  *   notes               a FIFO for the wrapper's notes (supervise/notes/note_pipes.h)
  *   alive               a link to /dev/null; a container with this device cannot start after the job
  *
@@ -19,9 +20,10 @@
 #include "host/jobdir/jobdir.h"
 
 #define CONTAINER_DIR_PODMAN_USED "podman-used"
+#define CONTAINER_DIR_DOCKER_CLIENTS "docker-clients"
 #define CONTAINER_DIR_NOTES "notes"
 
-/* Creates it, if the spec names one. `jobdir` is the job directory. */
+/* Creates it, if the spec names one. `jobdir` is the job directory. -EAGAIN: HOME hangs. */
 int container_dir_create(const struct jobdir_spec *s, int jobdir, struct err *e);
 
 #endif

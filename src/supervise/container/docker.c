@@ -19,6 +19,7 @@
 #include "base/parse/json_fields.h"
 #include "core/job/start/start_retry.h"
 #include "supervise/container/podman_apptainer.h"
+#include "supervise/container/user_path.h"
 
 #define CLIENT_TIMEOUT_US (20 * CLOCK_SECOND)
 #define CACHE_MAX_BYTES (16u << 20)
@@ -45,8 +46,10 @@ int docker_parse_info(const struct jobdir_spec *s, const char *info, struct dock
     auto_json json_t *j = json_loads(begin ? begin : "{}", JSON_DISABLE_EOF_CHECK, NULL);
     const char *driver = json_get_text_or_empty(j, "CgroupDriver");
     const char *why = json_string_value(json_array_get(json_object_get(j, "ServerErrors"), 0));
+    if (why && text_starts(why, "Cannot connect to the Docker daemon"))
+        why = NULL; /* it would only repeat the message */
     if (!json_get_text_or_empty(j, "ServerVersion")[0])
-        return err_set(e, -EIO, "docker's daemon does not answer at %.100s%s%.*s", s->docker.socket,
+        return err_set(e, -EAGAIN, "Docker does not answer at %.100s%s%.*s", s->docker.socket,
                        why ? ": " : "", QUOTE_MAX, why ? why : "");
     ret->systemd = text_same(driver, "systemd");
     if (ret->systemd &&
@@ -87,7 +90,28 @@ static int query_info(const struct jobdir_spec *s, const char *program, struct d
     const char *const cmd[] = { program, "info", "--format", "{{json .}}", NULL };
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     int r = run_client(s, (char *const *)(uintptr_t)cmd, &end, e);
+    if (end.late)
+        return err_set(e, -ETIMEDOUT, "Docker does not answer at %.100s within %d seconds",
+                       s->docker.socket, (int)(CLIENT_TIMEOUT_US / CLOCK_SECOND));
     return r < 0 ? err_wrap(e, r, "docker's daemon") : docker_parse_info(s, end.output, ret, e);
+}
+
+bool docker_is_down(const struct jobdir_spec *s)
+{
+    AUTO(docker_host) struct docker_host d = DOCKER_HOST_INIT;
+    AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
+    return container_find_runtime(&s->job.container, &h, NULL) == 0 &&
+           query_info(s, h.program, &d, NULL) == -EAGAIN;
+}
+
+/* The submission found the client, so one that is missing is being upgraded. */
+int docker_find_client(const struct jobdir_spec *s, char **ret, struct err *e)
+{
+    AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
+    if (container_find_runtime(&s->job.container, &h, e) < 0)
+        return -EAGAIN;
+    *ret = take_ptr(h.program);
+    return 0;
 }
 
 static char *find_parent(const struct cgroup *c, unsigned task)
@@ -112,11 +136,9 @@ static bool is_root_controlled(const char *dir)
     return lstat(dir, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == 0 && !(st.st_mode & 022);
 }
 
-int docker_safe_mount_source(const char *path, char **ret, struct err *e)
+int docker_safe_mount_source(const char *resolved, char **ret, struct err *e)
 {
-    auto_free char *real = realpath(path, NULL);
-    if (!real)
-        return cannot_mount(path, e);
+    auto_free char *real = text_dup(resolved);
     if (strpbrk(real, ",\"\n"))
         return err_set(
             e, -EINVAL,
@@ -172,13 +194,15 @@ static bool may_mount_writable(const struct jobdir_spec *s, const char *path)
     return docker_check_mount(s, source, true, NULL) == 0;
 }
 
-char *docker_home(const struct jobdir_spec *s)
+int docker_find_home(const struct jobdir_spec *s, char **ret, struct err *e)
 {
     const char *home = environment_find(s->job.env, "HOME");
-    auto_free char *real = home ? realpath(home, NULL) : NULL;
-    if (!real || !belongs_to_user(s, real))
-        return NULL;
-    return may_mount_writable(s, real) ? take_ptr(real) : NULL;
+    auto_free char *real = NULL;
+    if (home && user_path_resolve(s, home, &real, e) == -EAGAIN)
+        return -EAGAIN;
+    bool usable = real && belongs_to_user(s, real) && may_mount_writable(s, real);
+    *ret = usable ? take_ptr(real) : NULL;
+    return 0;
 }
 
 static bool has_target(const struct docker_host *d, const char *to)
@@ -201,6 +225,17 @@ static void add_mount(struct docker_host *d, const char *from, const char *to, c
     strv_add(&d->reach, from);
 }
 
+static int check_root_reaches(const char *source, struct err *e)
+{
+    if (!user_path_is_closed_to_root(source))
+        return 0;
+    return err_set(e, -EACCES,
+                   "cannot mount %.80s: Docker mounts as root, who has no access there, as on NFS "
+                   "with root_squash; mount a directory above it, or use podman",
+                   source);
+}
+
+/* `path` has no symlinks. */
 static int add_dir(const struct jobdir_spec *s, const char *path, struct docker_host *d,
                    struct err *e)
 {
@@ -210,7 +245,9 @@ static int add_dir(const struct jobdir_spec *s, const char *path, struct docker_
     int r = docker_safe_mount_source(path, &source, e);
     if (r < 0 || has_target(d, source))
         return r;
-    r = docker_check_mount(s, source, true, e);
+    r = check_root_reaches(source, e);
+    if (r == 0)
+        r = docker_check_mount(s, source, true, e);
     if (r == 0)
         add_mount(d, source, source, "");
     return r;
@@ -227,35 +264,44 @@ static int add_volume(const struct jobdir_spec *s, const char *volume, struct do
     auto_free char *from = text_fmt("%.*s", (int)(colon - volume), volume);
     auto_free char *to = text_fmt("%.*s", (int)strcspn(colon + 1, ":"), colon + 1);
     auto_free char *source = NULL;
-    auto_free char *real = realpath(from, NULL);
+    auto_free char *real = NULL;
     bool read_only = text_same(strchr(colon + 1, ':'), ":ro");
-    int r = docker_safe_mount_source(from, &source, e);
+    int r = user_path_resolve(s, from, &real, e);
+    if (r < 0)
+        return r == -EAGAIN ? r : cannot_mount(from, e);
+    r = docker_safe_mount_source(real, &source, e);
     if (r < 0)
         return r;
-    if (!real || (!text_same(source, real) && !docker_user_has_access(s)))
+    if (!text_same(source, real) && !docker_user_has_access(s))
         return err_set(e, -EINVAL,
                        "cannot mount %.128s: docker mounts as root, and other users can replace "
                        "paths below %.128s; mount that directory instead, or use podman",
                        from, source);
-    r = docker_check_mount(s, real, !read_only, e);
+    r = check_root_reaches(real, e);
+    if (r == 0)
+        r = docker_check_mount(s, real, !read_only, e);
     if (r == 0)
         add_mount(d, real, to, read_only ? ",readonly" : "");
     return r;
 }
 
 /* It is resolved before the task tries to enter it, so its absence is noticed here. */
-static int check_working_dir(const char *cwd, struct err *e)
+static int resolve_working_dir(const struct jobdir_spec *s, char **ret, struct err *e)
 {
-    if (access(cwd, F_OK) == 0 || !start_retry_is_host_error(errno))
-        return 0;
-    return err_set(e, -EAGAIN, "cannot enter the working directory %.160s: %s", cwd,
-                   strerror(errno));
+    int r = user_path_resolve(s, s->job.cwd, ret, e);
+    if (r == 0 || r == -EAGAIN)
+        return r;
+    return err_set(e, start_retry_is_host_error(-r) ? -EAGAIN : r,
+                   "cannot enter the working directory %.160s: %s", s->job.cwd, strerror(-r));
 }
 
 static int find_mounts(const struct jobdir_spec *s, struct docker_host *d, struct err *e)
 {
-    auto_free char *home = docker_home(s);
-    int r = check_working_dir(s->job.cwd, e);
+    auto_free char *cwd = NULL;
+    auto_free char *home = NULL;
+    int r = resolve_working_dir(s, &cwd, e);
+    if (r == 0)
+        r = docker_find_home(s, &home, e);
     for (char **a = s->job.container.args; r == 0 && a && *a; a++)
         if (text_starts(*a, VOLUME))
             r = add_volume(s, *a + strlen(VOLUME), d, e);
@@ -266,7 +312,7 @@ static int find_mounts(const struct jobdir_spec *s, struct docker_host *d, struc
         add_mount(d, groups, "/etc/group", ",readonly");
     }
     if (r == 0)
-        r = add_dir(s, s->job.cwd, d, e);
+        r = add_dir(s, cwd, d, e);
     return r < 0 || user_mounts_over(s, home) ? r : add_dir(s, home, d, e);
 }
 
@@ -274,16 +320,18 @@ int docker_probe(const struct jobdir_spec *s, const struct cgroup *c, unsigned t
                  struct docker_host *ret, struct err *e)
 {
     AUTO(docker_host) struct docker_host d = DOCKER_HOST_INIT;
-    AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
+    auto_free char *program = NULL;
     if (!s->docker.socket)
         return err_set(e, -EPERM,
                        "docker is no longer allowed here; an administrator has to allow it "
                        "(divvy.yaml: docker: on)");
     if (geteuid() != 0 || (c->kind != CGROUP_V2 && c->kind != CGROUP_HYBRID))
         return err_set(e, -ENOTSUP, "docker needs cgroup v2 to keep a container within its job");
-    int r = container_find_runtime(&s->job.container, &h, e);
+    int r = docker_find_client(s, &program, e);
     if (r == 0)
-        r = query_info(s, h.program, &d, e);
+        r = query_info(s, program, &d, e);
+    if (r == -ETIMEDOUT)
+        return -EAGAIN;
     if (r == 0)
         r = docker_check_options(s, e);
     if (r == 0)

@@ -52,22 +52,29 @@ struct docker_host {
 void docker_host_done(struct docker_host *d);
 
 /*
- * Queries dockerd (20 s timeout) and resolves the mounts. -ENOTSUP, -EIO: dockerd is unusable.
- * -EAGAIN: the working directory is unavailable. -EPERM: the user may not have a mount or option.
+ * Queries dockerd (20 s timeout) and resolves the mounts. -EAGAIN: dockerd does not answer, or a
+ * directory is unavailable. -ENOTSUP: dockerd is unusable. -EPERM: the user may not have a mount or
+ * option.
  */
 int docker_probe(const struct jobdir_spec *s, const struct cgroup *c, unsigned task,
                  struct docker_host *ret, struct err *e);
+
+/* Finds the client's path, which the caller frees. -EAGAIN: it is missing. */
+int docker_find_client(const struct jobdir_spec *s, char **ret, struct err *e);
+
+/* True if the client reports that dockerd is not running; false also if that takes 20 s. */
+bool docker_is_down(const struct jobdir_spec *s);
 
 /* Parses the JSON of `docker info`, with the same errors. Sets ret->init and ret->systemd. Pure. */
 int docker_parse_info(const struct jobdir_spec *s, const char *info, struct docker_host *ret,
                       struct err *e);
 
 /*
- * Returns the longest prefix of `path`, with symlinks resolved, in which only root can replace a
+ * Returns the longest prefix of a path from user_path_resolve in which only root can replace a
  * component: "/home/a" for "/home/a/train", "/tmp" for "/tmp/x". Runs as root; docker_reachable
  * checks the user's access. -EINVAL: --mount cannot express the path.
  */
-int docker_safe_mount_source(const char *path, char **ret, struct err *e);
+int docker_safe_mount_source(const char *resolved, char **ret, struct err *e);
 
 /*
  * Checks that the caller can access all these paths. Call it as the user. -EACCES names the path.
@@ -93,8 +100,11 @@ char **docker_cache_argv(const struct jobdir_spec *s, unsigned task, const struc
 void docker_add_linker_cache(const struct jobdir_spec *s, unsigned task, char *const *cache_argv,
                              char ***cmd);
 
-/* The job's HOME without symlinks; NULL unless the user owns and may mount it. The caller frees. */
-char *docker_home(const struct jobdir_spec *s);
+/*
+ * Finds the job's HOME without symlinks, which the caller frees; NULL unless the user owns and may
+ * mount it. -EAGAIN: its file system does not respond.
+ */
+int docker_find_home(const struct jobdir_spec *s, char **ret, struct err *e);
 
 /* Returns the docker client's environment, which has nothing from the user. */
 char **docker_environment(const struct jobdir_spec *s);

@@ -8,6 +8,7 @@
 #include "base/subprocess.h"
 #include "host/servicedir/replica_args.h"
 #include "supervise/container/docker.h"
+#include "supervise/container/user_path.h"
 
 #define PROGRAM_MOUNT "/run/divvy-replica"
 #define LOG_MOUNT "/run/divvy-log"
@@ -101,10 +102,11 @@ static int add_program(struct adaptation *a, char *program, struct err *e)
 /* The user chose this path, so it takes the checks of a user's --volume (docker.h). */
 static char *mount_log_for_docker(struct adaptation *a, const char *dir, const char *name)
 {
-    auto_free char *real = realpath(dir, NULL);
+    auto_free char *real = NULL;
     auto_free char *source = NULL;
-    if (!real || docker_safe_mount_source(real, &source, NULL) < 0 || strpbrk(source, SEPARATORS) ||
-        !text_starts(real, source))
+    if (user_path_resolve(a->spec, dir, &real, NULL) < 0)
+        return NULL;
+    if (docker_safe_mount_source(real, &source, NULL) < 0 || strpbrk(source, SEPARATORS))
         return NULL;
     if (docker_check_mount(a->spec, source, true, NULL) < 0)
         return NULL;

@@ -13,6 +13,7 @@
 #include "host/shimdir/shimdir.h"
 #include "supervise/container/directory.h"
 #include "supervise/container/docker.h"
+#include "supervise/container/docker_watch.h"
 #include "supervise/container/gpu_selection.h"
 #include "supervise/container/podman_apptainer.h"
 #include "supervise/notes/note_pipes.h"
@@ -168,6 +169,7 @@ static char **add_user_options(struct call *c, char **at)
 static void add_docker_options(struct call *c, struct docker_host *d)
 {
     const struct jobdir_spec *s = &c->spec;
+    docker_watch_add_client(s);
     d->parent = c->cgroup;
     docker_add_cgroup(d, &c->cmd);
     strv_add_take(&c->cmd, text_fmt("--device=%s/alive:/dev/divvy-job", s->container_dir));
@@ -187,7 +189,7 @@ static int confine(struct call *c, bool podman, char ***at, struct err *e)
     if (!podman) {
         auto_free char *info = query(c, "info", "{{json .}}", NULL);
         r = docker_parse_info(&c->spec, info, &d, e);
-        if (r == -EIO)
+        if (r == -EAGAIN)
             return r;
         if (r < 0 || !c->cgroup) {
             warn_outside(r < 0 ? e->text : "this job has no cgroup v2 to hold Docker's containers");
@@ -219,6 +221,15 @@ static void check_membership(const struct call *c, char **verb)
     auto_free char *own = text_fmt("\"%s\"", c->label);
     if (strstr(labels, "labels=") && !strstr(labels, own))
         warn_outside("this job did not create that container");
+}
+
+/* The supervisor watches only the host's Docker, and a user may have a rootless one. */
+static void watch_client(const struct call *c)
+{
+    struct docker_host d = DOCKER_HOST_INIT;
+    auto_free char *info = query(c, "info", "{{json .}}", NULL);
+    if (docker_parse_info(&c->spec, info, &d, NULL) == 0)
+        docker_watch_add_client(&c->spec);
 }
 
 /* Skips the links of all jobs, because a job inherits the PATH of the one that submitted it. */
@@ -269,6 +280,12 @@ static bool lacks_terminal(char **verb)
            !has_flag(verb + 1, 'd', "--detach");
 }
 
+/* `run` does too, and confine has it watched. */
+static bool waits_for_container(char **verb)
+{
+    return is_listed(verb[text_same(*verb, "container")], "wait attach start exec");
+}
+
 static int wrap(int dir, const char *name, char **argv, struct err *e)
 {
     struct call c = { .env = strv_copy(environ) };
@@ -290,6 +307,8 @@ static int wrap(int dir, const char *name, char **argv, struct err *e)
         podman_stay_in_job(program, &c.env);
     }
     verb += text_same(*verb, "container") && is_listed(verb[1], "run create exec start restart");
+    if (!compose && !podman && !remote && waits_for_container(verb))
+        watch_client(&c);
     char **operands = !compose && lacks_terminal(verb) ? skip_options(verb + 1) : NULL;
     if (compose || is_listed(*verb, "compose stack service"))
         warn_outside("containers of Compose and Swarm are not part of the job");

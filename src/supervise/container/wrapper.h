@@ -7,7 +7,8 @@
  *     docker run --gpus all IMAGE  ->  docker run --cgroup-parent=TASK … IMAGE
  *
  * Limits, accounting and termination then follow from the cgroup. It warns about commands that it
- * cannot confine. It prevents accidents, and is no security boundary.
+ * cannot confine, and has the supervisor watch the Docker clients that wait for a container
+ * (docker_watch.h). It prevents accidents, and is no security boundary.
  */
 #ifndef DIVVY_SUPERVISE_CONTAINER_WRAPPER_H
 #define DIVVY_SUPERVISE_CONTAINER_WRAPPER_H

@@ -460,7 +460,7 @@ def stand_in(box):
 
 def begin(box, stand_in, text="docker: on\n", grace="1s"):
     box.machine.up("a100-80gb:1")
-    box.divvy.configure(f"kill_wait: {grace}\n" + text)
+    box.divvy.configure(f"kill_wait: {grace}\ndocker_socket: {stand_in.folder}/docker.sock\n" + text)
     box.divvy.start(env=stand_in.env)
     require("BPF device filter")
     assert box.divvy.json("status")["isolation"] != "none"
@@ -506,7 +506,7 @@ def test_docker_is_asked_for_what_divvy_promises(box, stand_in, home):
         "--env-file=/proc/self/fd/3", "--read-only", "--network=none", "image:1",
         "/bin/echo", "ran"]
     assert held == ["0000000000000000", "1"]
-    assert env == {"DOCKER_HOST": "unix:///run/docker.sock", "DOCKER_CONFIG": "/var/empty/divvy",
+    assert env == {"DOCKER_HOST": f"unix://{stand_in.folder}/docker.sock", "DOCKER_CONFIG": "/var/empty/divvy",
                    "LD_PRELOAD": None, "A": None}
     assert "A=1\n" in (stand_in.folder / "env").read_text()
     assert [call[1] for call in stand_in.calls("rm")] == [["rm", "--force", name.split("=")[1]]]
@@ -591,7 +591,7 @@ def test_killed_here_it_runs_once_at_most_and_leaves_nothing(box, stand_in, home
 @pytest.mark.parametrize("info, sentence", [
     ({**INFO, "CgroupDriver": "systemd", "ServerVersion": "20.10.24"}, "native.cgroupdriver=cgroupfs"),
     ({**INFO, "SecurityOptions": ["name=rootless"]}, "is not root"),
-    ({"ServerErrors": ["Cannot connect"]}, "/run/docker.sock: Cannot connect"),
+    ({"ServerErrors": ["Cannot connect"]}, "/docker.sock: Cannot connect"),
 ])
 @pytest.mark.slow
 def test_a_daemon_that_cannot_hold_a_container_is_not_asked(box, stand_in, home, info, sentence):

@@ -453,6 +453,11 @@ static void docker_outside_jobs(struct facts *f, bool wrong)
     f->confines = wrong ? FACT_NO : FACT_UNKNOWN;
 }
 
+static void docker_down(struct facts *f, bool wrong)
+{
+    f->docker_is_down = wrong;
+}
+
 static void set_cdi(struct facts *f, const char *text)
 {
     f->cdi = text_dup(text);
@@ -758,6 +763,7 @@ static const struct example {
     { "visible-several", visible_several },
     { "visible-order", visible_order },
     { "cdi-missing", cdi_missing },
+    { "docker-down", docker_down },
     { "docker-outside-jobs", docker_outside_jobs },
     { "cdi-old-driver", cdi_old_driver },
     { "cdi-old-slices", cdi_old_slices },

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/paths.h"
 #include "base/macros.h"
+#include "base/net/unix_socket.h"
 #include "base/strv.h"
 #include "base/parse/text_file.h"
 #include "client/command/option_rows.h"
@@ -149,6 +150,13 @@ static void fetch_daemon_status(struct client *c, struct facts *f)
     daemon_view_done(&v);
 }
 
+/* A user without Docker rights cannot tell, unless the socket is gone. */
+static bool refuses_connections(const char *path)
+{
+    auto_close int fd = unix_socket_open(path, SOCK_STREAM | SOCK_NONBLOCK);
+    return fd == -ENOENT || fd == -ECONNREFUSED;
+}
+
 static void read_policy(const char *root, struct facts *f)
 {
     struct divvyd_config c;
@@ -163,6 +171,7 @@ static void read_policy(const char *root, struct facts *f)
     config_warnings_done(&open);
     if (access(c.docker_socket, F_OK) == 0)
         f->confines = c.confine_containers ? FACT_YES : FACT_NO;
+    f->docker_is_down = c.docker && refuses_connections(c.docker_socket);
     divvyd_config_done(&c);
 }
 

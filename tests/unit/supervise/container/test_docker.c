@@ -17,6 +17,7 @@
 #include "base/file.h"
 #include "base/strv.h"
 #include "supervise/container/docker.h"
+#include "supervise/container/user_path.h"
 
 struct world {
     struct jobdir_spec spec;
@@ -198,9 +199,9 @@ static void an_unsuitable_dockerd_is_rejected(void **state)
     assert_int_equal(docker_parse_info(&w->spec, systemd, &ret, &e), -ENOTSUP);
     assert_has(e.text, "native.cgroupdriver=cgroupfs");
     assert_int_equal(docker_parse_info(&w->spec, rootless, &ret, &e), -ENOTSUP);
-    assert_int_equal(docker_parse_info(&w->spec, silent, &ret, &e), -EIO);
+    assert_int_equal(docker_parse_info(&w->spec, silent, &ret, &e), -EAGAIN);
     assert_has(e.text, "/run/docker.sock: Cannot connect");
-    assert_int_equal(docker_parse_info(&w->spec, "no words", &ret, &e), -EIO);
+    assert_int_equal(docker_parse_info(&w->spec, "no words", &ret, &e), -EAGAIN);
     assert_int_equal(docker_parse_info(&w->spec, fine, &ret, &e), 0);
     assert_true(ret.init);
     assert_false(ret.systemd);
@@ -238,11 +239,14 @@ static void only_root_controlled_paths_are_mounted(void **state)
     assert_int_equal(docker_safe_mount_source(below, &source, NULL), 0);
     assert_string_equal(source, "/tmp"); /* world-writable */
     free(take_ptr(source));
-    assert_int_equal(docker_safe_mount_source(link, &source, NULL), 0);
+    const struct jobdir_spec spec = { .uid = getuid(), .gid = getgid() };
+    auto_free char *real = NULL;
+    assert_int_equal(user_path_resolve(&spec, link, &real, NULL), 0);
+    assert_int_equal(docker_safe_mount_source(real, &source, NULL), 0);
     assert_string_equal(source, "/usr/bin");
     free(take_ptr(source));
     assert_int_equal(docker_safe_mount_source(comma, &source, NULL), -EINVAL);
-    assert_int_equal(docker_safe_mount_source("/tmp/not/there", &source, NULL), -EACCES);
+    assert_int_equal(user_path_resolve(&spec, "/tmp/not/there", &source, NULL), -ENOENT);
     assert_int_equal(file_remove_tree(AT_FDCWD, dir, NULL), 0);
 }
 
