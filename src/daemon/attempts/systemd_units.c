@@ -13,6 +13,7 @@
 #include "base/macros.h"
 #include "base/parse/string_table.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/attempts/docker_ordering.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 
@@ -32,6 +33,7 @@ struct systemd_units {
     bool paused;      /* no attempt is created until the manager says that it is not stopping */
     bool stopping;    /* its last reply */
     sd_bus_slot *state_query; /* in flight, or NULL */
+    struct docker_ordering docker;
 };
 
 /* Identifies the attempt of a pending call. The job may be gone when the reply arrives. */
@@ -135,12 +137,23 @@ static bool is_transient_error(const char *error)
     return STRING_TABLE_HAS(error, errors);
 }
 
+static void follow_start(const struct call *call, sd_bus_message *reply)
+{
+    struct systemd_units *u = call->daemon->units;
+    auto_free char *unit = text_fmt(UNIT_FORMAT, call->job_id, call->attempt);
+    const char *path;
+    if (sd_bus_message_read(reply, "o", &path) > 0)
+        docker_ordering_follow(&u->docker, u->bus, path, unit);
+}
+
 static int on_start_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
     struct call *call = user;
     const sd_bus_error *error = sd_bus_message_get_error(m);
     struct job *j = asked_for(call->daemon, call->job_id, call->attempt);
     (void)ret_error; /* unused */
+    if (!error && j)
+        follow_start(call, m);
     if (!error || !j)
         return 0; /* queued; JobRemoved reports the result */
     struct err e = ERR_INIT;
@@ -212,6 +225,8 @@ static int on_job_removed(sd_bus_message *m, void *user, sd_bus_error *ret_error
     (void)ret_error; /* a signal */
     if (sd_bus_message_read(m, "uoss", &number, &path, &unit, &result) < 0)
         return 0;
+    struct daemon *d = user;
+    docker_ordering_on_job_removed(&d->units->docker, unit);
     uid_t uid;
     if (sscanf(unit, SESSION_FORMAT, &uid) == 1)
         settle_session(user, uid, is_failure_result(result) ? result : NULL);
