@@ -7,6 +7,7 @@
     mix.py           seeded work with every feature at once
     bystanders.py    a monitor and programs outside the queue, beside that work
     scenes.py        short stories that are sure to reach one situation each
+    scenes_docker.py  the same for an outage of Docker
     known_faults.py  the findings that are expected until their cause is fixed
     runner.py        runs them side by side, and reports
 """

@@ -138,6 +138,13 @@ class Lab:
             self.pid = self.box.divvy.launch().daemon.pid
             harness.until(lambda: self.run("root", "queue", check=False).returncode == 0, "divvyd answers", every=0.2)
 
+    def reconfigure(self, env: dict[str, str], **settings: object) -> None:
+        """Restarts divvyd with further variables and keys. Not for a personal queue."""
+        self.box.divvy.daemon_env.update(env)
+        self.settings.update(settings)
+        self._configure()
+        self.restart_daemon()
+
     def make_directory(self, name: str) -> None:
         (self.box.folder / name).mkdir(exist_ok=True)
         (self.box.folder / name).chmod(0o777)
@@ -263,7 +270,8 @@ class Lab:
                  "--gpu-type": work.only_gpu is not None and f"gpu{work.only_gpu}"}
         if isinstance(work, Job):
             given.update({"--time": work.limit and f"{work.limit}s", "--mem": work.mem_mib and f"{work.mem_mib}M",
-                          "--dependency": work.after and f"afterok:{self.record.jobs[work.after].id}"})
+                          "--dependency": work.after and f"afterok:{self.record.jobs[work.after].id}",
+                          "--container": work.in_docker and "image", "--container-runtime": work.in_docker and "docker"})
         return [word for option, value in given.items() if value for word in (option, value)]
 
     def _new(self, kind: type, name: str, user: str, facts: dict) -> Any:
@@ -276,7 +284,8 @@ class Lab:
         first = jobs[0]
         self.make_directory(first.directory)
         done = self.run(first.user, "submit", "--json", "--append", "--output", f"{name}.out", *self._request(first),
-                        *["--no-requeue"] * first.no_requeue, *words, check=False, directory=first.directory)
+                        *["--no-requeue"] * first.no_requeue, *["--requeue-on-fault"] * first.in_docker, *words,
+                        check=False, directory=first.directory)
         for index, job in enumerate(jobs):
             job.id, job.refusal = (0, done.stderr) if done.returncode else (json.loads(done.stdout)["id"] + index, "")
 

@@ -62,6 +62,7 @@ class Job(Work):
     interactive: bool = False
     child_of: str = ""  # this job's script started it, and does not wait for it
     directory: str = "work"
+    in_docker: bool = False  # with --container and --requeue-on-fault
     id: int = 0
     label: str = ""  # of a sweep's task, such as 7_2
     told: str = ""  # the state that Divvy shows in the end

@@ -11,6 +11,7 @@ import harness
 import host
 
 from . import oracle
+from . import scenes_docker  # noqa: F401 (it adds to SCENES)
 from .known_faults import KNOWN_FAULTS
 from .lab import Lab
 from .mix import mix
