@@ -561,7 +561,7 @@ int guesses_apply(const struct session *s, char *const *words, char ***ret_words
         strv_add(&line, words[i]);
     if (g && has_name(g, "retry"))
         status = repeat_again(s, g, &line);
-    if (resumes(s, g, words))
+    else if (resumes(s, g, words))
         status = continue_paused(s, &line);
     for (size_t i = 0; status == STATUS_OK && !s->hosts && i < ARRAY_LEN(range_states); i++)
         if (text_same(subcommand, range_states[i].subcommand))
