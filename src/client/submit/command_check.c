@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/parse/string_table.h"
 #include "base/macros.h"
 #include "base/strv.h"
 #include "client/submit/distributed_launcher.h"
@@ -442,12 +443,28 @@ int command_check_script_arg(const struct command_check_input *c, struct err *e)
                    name[0] == '/' ? "" : " in ", name[0] == '/' ? "" : c->cwd, t.buf);
 }
 
+static bool is_shell(const char *word)
+{
+    static const char *const shells[] = { "sh", "bash", "dash", "zsh", "ksh", "ash", "fish" };
+    return STRING_TABLE_HAS(file_base_name(word), shells);
+}
+
+/* After a shell's name, -c may be one of several letters, as in bash -euc. */
+static bool precedes_shell_line(const char *word, bool follows_shell)
+{
+    if (text_same(word, "-c") || text_same(word, "-lc"))
+        return true;
+    return follows_shell && word[0] == '-' && word[1] != '-' && strchr(word, 'c');
+}
+
 char *command_unexpanded_variable(char *const *argv)
 {
     static const char *const ours[] = { "DIVVY_", "SLURM_", "CUDA_VISIBLE_DEVICES" };
+    bool follows_shell = false;
     for (size_t i = 0; argv[i]; i++) {
-        if (strcmp(argv[i], "-c") == 0 || strcmp(argv[i], "-lc") == 0)
+        if (precedes_shell_line(argv[i], follows_shell))
             return NULL; /* a shell expands the next argument */
+        follows_shell = follows_shell || is_shell(argv[i]);
         for (const char *p = strchr(argv[i], '$'); p; p = strchr(p + 1, '$')) {
             const char *name = p + 1 + (p[1] == '{');
             size_t len = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_");

@@ -155,6 +155,9 @@ static void a_variable_that_no_shell_puts_in_is_seen(void **state)
     expect_variable(WORDS("python3", "x.py", "--seed=$DIVVY_ARRAY_INDEX"), "$DIVVY_ARRAY_INDEX");
     expect_variable(WORDS("fit", "a$b", "${SLURM_ARRAY_TASK_ID}.txt"), "$SLURM_ARRAY_TASK_ID");
     expect_variable(WORDS("bash", "-c", "fit $DIVVY_ARRAY_INDEX"), NULL);
+    expect_variable(WORDS("bash", "-ec", "fit $DIVVY_ARRAY_INDEX"), NULL);
+    expect_variable(WORDS("uv", "run", "/bin/sh", "-cx", "fit $DIVVY_ARRAY_INDEX"), NULL);
+    expect_variable(WORDS("fit", "-epochs", "$DIVVY_ARRAY_INDEX"), "$DIVVY_ARRAY_INDEX");
     expect_variable(WORDS("awk", "{print $1}"), NULL);
 }
 
