@@ -77,10 +77,12 @@ void bookings_add_warnings(const struct daemon *d, struct config_warnings *ret)
     for (size_t i = 0; d->bookings && i < d->bookings->count; i++) {
         const struct booking *b = &d->bookings->list[i];
         const char *problem = d->bookings->watches[i].problem;
-        if (problem[0])
-            config_warnings_add(
-                ret, "owner_departed", "booking %u %s %s" MARKER_COMMAND "divvy book cancel %u",
-                b->id, b->for_account ? "is kept for its account, but" : "is suspended:", problem,
-                b->id);
+        if (!problem[0])
+            continue;
+        auto_free char *command =
+            users_advise_on_owner(d, b->uid, b->user, text_fmt("divvy book cancel %u", b->id));
+        config_warnings_add(
+            ret, "owner_departed", "booking %u %s %s" MARKER_COMMAND "%s", b->id,
+            b->for_account ? "is kept for its account, but" : "is suspended:", problem, command);
     }
 }

@@ -94,10 +94,13 @@ void services_add_warnings(const struct daemon *d, struct config_warnings *ret)
 {
     for (size_t i = 0; i < services_count(d); i++) {
         const struct service *s = d->services->all[i];
-        if (s->rights.problem[0] && !s->removing)
-            config_warnings_add(ret, "owner_departed",
-                                "service %s cannot start replicas: %s" MARKER_COMMAND
-                                "divvy service remove %s",
-                                s->spec.name, s->rights.problem, s->spec.name);
+        if (!s->rights.problem[0] || s->removing)
+            continue;
+        auto_free char *command =
+            users_advise_on_owner(d, s->owner.caller.uid, s->owner.name,
+                                  text_fmt("divvy service remove %s", s->spec.name));
+        config_warnings_add(ret, "owner_departed",
+                            "service %s cannot start replicas: %s" MARKER_COMMAND "%s",
+                            s->spec.name, s->rights.problem, command);
     }
 }

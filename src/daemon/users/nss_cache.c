@@ -137,14 +137,21 @@ struct nss_entry *nss_cache_group(struct nss_cache *d, const char *name, struct 
     return use(d, group_entry(d, name), now.boot_us);
 }
 
+/* Returns m->count if the group is not there. */
+static uint32_t position_of(const struct nss_member *m, uint32_t gid)
+{
+    uint32_t at = 0;
+    while (at < m->count && m->gids[at] != gid)
+        at++;
+    return at;
+}
+
 bool nss_cache_is_unlisted(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now,
                            uint32_t *ret_primary_gid)
 {
     struct nss_entry *f = member_entry(d, uid);
     struct nss_member *m = f->member;
-    uint32_t at = 0;
-    while (at < m->count && m->gids[at] != gid)
-        at++;
+    uint32_t at = position_of(m, gid);
     if (at == m->count && at < LOOKUP_GROUPS_MAX) {
         m->gids[m->count++] = gid;
         f->learnt_boot_us = INT64_MIN;
@@ -154,6 +161,28 @@ bool nss_cache_is_unlisted(struct nss_cache *d, uint32_t uid, uint32_t gid, stru
     if (unlisted && ret_primary_gid)
         *ret_primary_gid = m->primary_gid;
     return unlisted;
+}
+
+bool nss_cache_was_removed(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now,
+                           uint32_t *ret_primary_gid)
+{
+    const struct nss_member *m = member_entry(d, uid)->member;
+    if (!nss_cache_is_unlisted(d, uid, gid, now, NULL) ||
+        m->history[position_of(m, gid)] == HISTORY_NEVER_LISTED)
+        return false;
+    if (ret_primary_gid)
+        *ret_primary_gid = m->primary_gid;
+    return true;
+}
+
+void nss_cache_confirm_group(struct nss_cache *d, uint32_t uid, uint32_t gid)
+{
+    struct nss_entry *f = map_get(&d->members, uid);
+    uint32_t at = f ? position_of(f->member, gid) : 0;
+    if (!f || at == f->member->count || f->member->history[at] != HISTORY_UNKNOWN)
+        return;
+    f->member->history[at] = HISTORY_NEVER_LISTED;
+    f->saved_wall_us = 0; /* the next lookup saves it */
 }
 
 enum nss_listing nss_cache_listing(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now)
@@ -230,6 +259,9 @@ static bool learn_member(struct nss_entry *f, const struct nss_member *got)
     m->primary_gid = got->primary_gid;
     memcpy(m->unlisted, got->unlisted, sizeof m->unlisted);
     memcpy(m->listed, got->listed, sizeof m->listed);
+    for (uint32_t i = 0; i < m->count; i++)
+        if (m->listed[i])
+            m->history[i] = HISTORY_ONCE_LISTED;
     return changed;
 }
 
@@ -296,7 +328,19 @@ struct nss_entry *nss_cache_update(struct nss_cache *d, const struct nss_lookup 
     return f;
 }
 
-/* `gids` is "PRIMARY UNLISTED...". */
+static bool parse_group(const char *word, struct nss_member *m)
+{
+    uint32_t at = m->count++;
+    bool is_marked = strchr("+-!", word[0]);
+    m->unlisted[at] = word[0] != '+';
+    if (!is_marked)
+        m->history[at] = HISTORY_UNKNOWN;
+    else
+        m->history[at] = word[0] == '!' ? HISTORY_NEVER_LISTED : HISTORY_ONCE_LISTED;
+    return is_number(word + is_marked, &m->gids[at]);
+}
+
+/* `gids` is "PRIMARY GROUP...", as from nss_entry_to_text. */
 static bool parse_member(const char *gids, struct nss_member *m)
 {
     auto_free char *words = text_dup(gids ? gids : "");
@@ -304,11 +348,9 @@ static bool parse_member(const char *gids, struct nss_member *m)
     const char *word = strtok_r(words, " ", &rest);
     if (!word || !is_number(word, &m->primary_gid))
         return false;
-    while ((word = strtok_r(NULL, " ", &rest))) {
-        if (m->count == LOOKUP_GROUPS_MAX || !is_number(word, &m->gids[m->count]))
+    while ((word = strtok_r(NULL, " ", &rest)))
+        if (m->count == LOOKUP_GROUPS_MAX || !parse_group(word, m))
             return false;
-        m->unlisted[m->count++] = true;
-    }
     return true;
 }
 
@@ -355,11 +397,18 @@ void nss_cache_mark_unsaved(struct nss_cache *d)
 
 static char *member_to_text(const struct nss_entry *f)
 {
+    static const char *const unlisted_marks[] = {
+        [HISTORY_NEVER_LISTED] = "!", [HISTORY_ONCE_LISTED] = "-", [HISTORY_UNKNOWN] = ""
+    };
+    const struct nss_member *m = f->member;
     AUTO(text) struct text t = TEXT_INIT;
     text_addf(&t, "%" PRId64 " %" PRIu32, f->learnt_wall_us, f->member->primary_gid);
-    for (uint32_t i = 0; i < f->member->count; i++)
-        if (f->member->unlisted[i])
-            text_addf(&t, " %" PRIu32, f->member->gids[i]);
+    for (uint32_t i = 0; i < m->count; i++) {
+        if (m->unlisted[i])
+            text_addf(&t, " %s%" PRIu32, unlisted_marks[m->history[i]], m->gids[i]);
+        else if (m->history[i] == HISTORY_ONCE_LISTED)
+            text_addf(&t, " +%" PRIu32, m->gids[i]);
+    }
     return text_take(&t);
 }
 

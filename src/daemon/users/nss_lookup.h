@@ -35,6 +35,13 @@ enum lookup_result {
     LOOKUP_UNAVAILABLE, /* the lookup failed; see `error` */
 };
 
+/* Whether the directory has ever listed a user in a group. */
+enum nss_history {
+    HISTORY_NEVER_LISTED = 0, /* as for a group that pam_group gives at login */
+    HISTORY_ONCE_LISTED,
+    HISTORY_UNKNOWN, /* release 0.6 or earlier found it unlisted */
+};
+
 /*
  * Which of some groups the directory does not list a user in. getgrouplist(3) reports no errors, so
  * a group that it omits keeps its previous `unlisted` unless the directory answers for that group.
@@ -45,6 +52,7 @@ struct nss_member {
     uint32_t gids[LOOKUP_GROUPS_MAX];
     bool unlisted[LOOKUP_GROUPS_MAX];
     bool listed[LOOKUP_GROUPS_MAX]; /* by the latest lookup; neither: the directory did not say */
+    uint8_t history[LOOKUP_GROUPS_MAX]; /* enum nss_history; only the cache uses it */
 };
 
 struct nss_lookup {

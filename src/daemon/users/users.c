@@ -133,7 +133,7 @@ int users_check_owner(struct daemon *d, uid_t uid, const char *name, struct err 
     const struct nss_entry *f = nss_cache_user(&d->users->directory, uid, clock_now());
     nss_workers_run(&d->users->workers);
     if (f->state == LOOKUP_NONE)
-        return err_set(e, -ENOENT, "user %s no longer exists", name);
+        return err_set(e, -ENOENT, "user %s no longer exists, or the user directory is down", name);
     bool truncated = strlen(name) >= STORED_NAME_MIN;
     if (f->state == LOOKUP_PENDING ||
         (truncated ? text_starts(f->name, name) : text_same(f->name, name)))
@@ -142,19 +142,52 @@ int users_check_owner(struct daemon *d, uid_t uid, const char *name, struct err 
                    f->name);
 }
 
-struct api_caller users_current_identity(struct daemon *d, const struct api_caller *stored)
+char *users_advise_on_owner(const struct daemon *d, uid_t uid, const char *name, char *take_removal)
+{
+    const struct nss_entry *f = map_get(&d->users->directory.users, uid);
+    if (!f || f->state != LOOKUP_NONE || text_is_digits(name))
+        return take_removal;
+    free(take_removal);
+    return text_fmt("id %u", uid);
+}
+
+static bool is_named_in_config(struct daemon *d, gid_t gid)
+{
+    for (char **name = d->users->groups; name && *name; name++) {
+        const struct nss_entry *f = nss_cache_group(&d->users->directory, *name, clock_now());
+        if (f->state == LOOKUP_FOUND && f->number == gid)
+            return true;
+    }
+    return false;
+}
+
+/* A group that gives rights in Divvy must be listed, as for a waiting job. */
+static bool has_lost(struct daemon *d, uid_t uid, gid_t gid, gid_t *ret_primary_gid)
 {
     struct nss_cache *cache = &d->users->directory;
-    struct now now = clock_now();
+    if (is_named_in_config(d, gid))
+        return nss_cache_is_unlisted(cache, uid, gid, clock_now(), ret_primary_gid);
+    return nss_cache_was_removed(cache, uid, gid, clock_now(), ret_primary_gid);
+}
+
+void users_confirm_groups(struct daemon *d, const struct api_caller *who)
+{
+    nss_cache_confirm_group(&d->users->directory, who->uid, who->gid);
+    for (size_t i = 0; i < who->group_count; i++)
+        nss_cache_confirm_group(&d->users->directory, who->uid, who->groups[i]);
+}
+
+struct api_caller users_current_identity(struct daemon *d, const struct api_caller *stored)
+{
     struct api_caller who = *stored;
     bool checked = !is_own_user(who.uid);
     who.groups = mem_new((stored->group_count + 1) * sizeof *who.groups);
     who.group_count = 0;
     for (size_t i = 0; i < stored->group_count; i++)
-        if (!checked || !nss_cache_is_unlisted(cache, who.uid, stored->groups[i], now, NULL))
+        if (!checked || !has_lost(d, who.uid, stored->groups[i], NULL))
             who.groups[who.group_count++] = stored->groups[i];
-    if (checked && who.gid != NO_GROUP) /* an unlisted one is replaced */
-        (void)nss_cache_is_unlisted(cache, who.uid, stored->gid, now, &who.gid);
+    if (checked && who.gid != NO_GROUP) /* a lost one is replaced */
+        (void)has_lost(d, who.uid, stored->gid, &who.gid);
     if (checked && who.is_operator)
         who.is_operator =
             d->config.operators && users_in_group(d, &who, d->config.operators) != MEMBER_NO;

@@ -60,11 +60,20 @@ bool users_group_id(struct daemon *d, const char *group, gid_t *ret);
  */
 int users_check_owner(struct daemon *d, uid_t uid, const char *name, struct err *e);
 /*
- * Copies `stored` without the groups that the directory does not list the user in, and without an
- * operator's rights if they came from one of these. The caller frees `groups` of the result.
+ * The command to suggest for a service or booking whose owner lacks a right; the caller frees it. That
+ * is the removal, unless the user is missing: sssd says the same without its server and its cache.
+ */
+char *users_advise_on_owner(const struct daemon *d, uid_t uid, const char *name,
+                            char *take_removal);
+/*
+ * Copies `stored` without the groups that the directory no longer lists the user in, and without an
+ * operator's rights if they came from one of these. A group that it never listed stays, unless
+ * divvy.yaml names it. The caller frees `groups` of the result.
  */
 struct api_caller users_current_identity(struct daemon *d, const struct api_caller *stored);
-/* The same for a user whose groups were not stored: it starts from all groups in divvy.yaml. */
+/* Call with the identity of a command. See nss_cache_confirm_group. */
+void users_confirm_groups(struct daemon *d, const struct api_caller *who);
+/* As users_current_identity, for a user whose groups were not stored: it starts from all groups in divvy.yaml. */
 struct api_caller users_presumed_identity(struct daemon *d, uid_t uid);
 /*
  * Only the groups in divvy.yaml that the directory is known to list the user in; the caller frees

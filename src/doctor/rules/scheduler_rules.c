@@ -205,7 +205,7 @@ static void departed_owner(const struct facts *f, struct findings *ret)
         const char *command = strstr(*w, MARKER_COMMAND);
         struct finding *x = finding_add(ret, "%.*s", command ? (int)(command - *w) : INT_MAX, *w);
         finding_why(x, "Services and bookings need their owner's rights for as long as they exist. "
-                       "Restore these, or remove it:");
+                       "It resumes once these are back. Remove it only if they are gone for good.");
         finding_next(x, "%s", command ? command + strlen(MARKER_COMMAND) : "divvy status");
     }
 }

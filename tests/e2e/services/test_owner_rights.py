@@ -1,6 +1,8 @@
 """Services and weekly bookings follow their owner's rights, and outlast a user directory that is down."""
+import contextlib
 import json
 import pathlib
+import sqlite3
 
 import pytest
 
@@ -18,6 +20,7 @@ CONFIG = """\
 cards: {default: {pool: queue, mode: whole}}
 accounts: {lab: {groups: [lab]}}
 """
+MISSING = "user anna no longer exists, or the user directory is down"
 RIGHTS = "services: {users: [anna]}\nbookings: {per_user: 1, weekly: true}\n"
 
 
@@ -66,6 +69,12 @@ class Site:
         self.chat.wait_replica(1, "ready", after_job=job)
         return self.groups_of_replica()
 
+    def wait_for_lookup_of_groups(self):
+        def is_saved():
+            with contextlib.closing(sqlite3.connect(f"file:{self.divvy.root}/var/lib/divvy/divvy.db?mode=ro", uri=True)) as db:
+                return db.execute("SELECT 1 FROM meta WHERE key = ? AND instr(value, ?)", (f"member {ANNA}", str(DATA))).fetchone()
+        until(is_saved, "divvyd has asked the directory for the owner's groups")
+
     def departed(self):
         findings = json.loads(self.divvy.run("doctor", "--json", check=False).stdout)["findings"]
         return [(one["what"], *one["next"]) for one in findings if one["id"] == "departed-owner"]
@@ -79,6 +88,7 @@ def test_a_replica_gets_only_the_groups_that_the_directory_still_lists(box):
     blocker = site.divvy.submit("--gpus", "1", "--", "sleep", "600")
     site.start_chat()
     queued = site.chat.wait_replica(1, "waiting")["job"]
+    site.wait_for_lookup_of_groups()
     site.directory.members(anna=[LAB])
     site.expect(lambda: site.divvy.known_state(queued) == "cancelled", "the queued job is replaced")
     site.divvy.run("cancel", blocker)
@@ -88,6 +98,18 @@ def test_a_replica_gets_only_the_groups_that_the_directory_still_lists(box):
         site.directory.set(how)
         site.divvy.start()
         assert site.groups_of_next_replica() == [LAB], how
+
+
+def test_a_replica_keeps_a_group_that_only_the_login_gives(box):
+    site = Site(box)
+    site.directory.members(anna=[LAB])
+    site.start_chat()
+    site.wait_for_lookup_of_groups()
+    site.chat.wait_ready(1)
+    assert site.groups_of_next_replica() == [LAB, DATA]
+    site.divvy.kill()
+    site.divvy.start()
+    assert site.groups_of_next_replica() == [LAB, DATA]
 
 
 def test_nothing_starts_for_an_owner_who_is_gone_or_lost_a_right(box):
@@ -103,11 +125,12 @@ def test_nothing_starts_for_an_owner_who_is_gone_or_lost_a_right(box):
     expect_reason("anna may not submit jobs")
     site.directory.write("passwd")
     expect_reason("user anna no longer exists")
-    assert site.departed() == [("service chat cannot start replicas: user anna no longer exists", "divvy service remove chat")]
+    assert site.departed() == [(f"service chat cannot start replicas: {MISSING}", f"id {ANNA}")]
     site.divvy.run("cancel", job)
-    site.chat.wait(lambda view: view["replicas"][0]["reason"] == "user anna no longer exists", "the start is refused")
+    site.chat.wait(lambda view: view["replicas"][0]["reason"] == MISSING, "the start is refused")
     site.directory.write("passwd", bert=ANNA)
     expect_reason("UID 20001 now belongs to bert")
+    assert [command for _, command in site.departed()] == ["divvy service remove chat"]
 
     site.directory.write("passwd", anna=ANNA)
     site.directory.members(anna=[LAB, DATA])

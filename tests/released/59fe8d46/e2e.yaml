@@ -16,6 +16,12 @@
   replace:
     - [test_doctor, 'assert "nothing found" in done.stdout and str(file)', 'assert "nothing else found" in done.stdout and str(file)']
 
+- class: corrected
+  cause: sssd also reports a user as missing while its server is down, and the advice was then to remove the service.
+  replace:
+    - [test_owner_rights, 'no longer exists", "divvy service remove chat")]', 'no longer exists, or the user directory is down", "id 20001")]']
+    - [test_owner_rights, '["reason"] == "user anna no longer exists"', '["reason"] == "user anna no longer exists, or the user directory is down"']
+
 - class: added
   cause: A job that has started can be held. The hold applies if the job returns to the queue.
   replace:

@@ -35,6 +35,18 @@ int users_check_owner(struct daemon *of, uid_t uid, const char *name, struct err
     return 0;
 }
 
+char *users_advise_on_owner(const struct daemon *of, uid_t uid, const char *name,
+                            char *take_removal)
+{
+    (void)of, (void)uid, (void)name;
+    return take_removal;
+}
+
+void users_confirm_groups(struct daemon *of, const struct api_caller *who)
+{
+    (void)of, (void)who;
+}
+
 struct api_caller users_presumed_identity(struct daemon *of, uid_t uid)
 {
     (void)of;

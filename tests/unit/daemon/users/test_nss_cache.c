@@ -312,6 +312,30 @@ static void a_group_counts_until_the_directory_denies_it_and_that_is_saved(void 
     assert_true(!unlisted(30) && unlisted(31));
 }
 
+static bool removed(uint32_t gid)
+{
+    return nss_cache_was_removed(&dir, ALICE, gid, now, NULL);
+}
+
+static void only_a_group_that_was_once_listed_counts_as_removed(void **state)
+{
+    (void)state;
+    struct nss_lookup l;
+    bool changed = false;
+    /* 30 was listed, 31 is from release 0.6, and 32 was never listed. */
+    assert_true(nss_cache_restore(&dir, LOOKUP_MEMBER, "1000", "5 100 +30 31 !32"));
+    assert_true(!removed(30) && removed(31) && !removed(32));
+    assert_true(nss_cache_next_lookup(&dir, false, &l));
+    l.answer = LOOKUP_FOUND;
+    l.member.unlisted[0] = true;
+    const struct nss_entry *f = nss_cache_update(&dir, &l, now, &changed);
+    for (uint32_t gid = 30; gid <= 32; gid++)
+        nss_cache_confirm_group(&dir, ALICE, gid);
+    assert_true(removed(30) && !removed(31) && !removed(32));
+    auto_free char *saved = nss_entry_to_text(f);
+    assert_non_null(strstr(saved, " 100 -30 !31 !32"));
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -328,6 +352,7 @@ int main(void)
         TEST(invalid_saved_entries_are_ignored),
         TEST(memory_has_a_bound),
         TEST(names_of_any_length_are_asked_about_or_refused),
+        TEST(only_a_group_that_was_once_listed_counts_as_removed),
         TEST(a_group_counts_until_the_directory_denies_it_and_that_is_saved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
