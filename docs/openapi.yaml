@@ -3248,7 +3248,7 @@ components:
       type: object
       required: [code, text]
       properties:
-        code: {type: string, description: "A stable identifier, such as time_without_unit, one_user_holds_all, class_never_preempted, rule_never_acts, card_differs, monitor_stopped, card_undecided, shim_unavailable, owner_departed, start_failed, not_allowed or config_changed"}
+        code: {type: string, description: "A stable identifier, such as time_without_unit, one_user_holds_all, class_never_preempted, rule_never_acts, card_differs, monitor_stopped, card_undecided, shim_unavailable, owner_departed, start_failed, host_crash, not_allowed or config_changed"}
         text: {type: string, description: A sentence that includes a recommendation}
     Hold:
       type: object

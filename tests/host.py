@@ -101,6 +101,9 @@ FEATURES: dict[str, Callable[[], object]] = {
     "host-wide device filter": lambda: has("cgroup v2") and loads_device_program(80 << 32 | 0x85),
     "device nodes": opens_device_nodes,
     "mounts": lambda: succeeds("unshare", "--mount", "mount", "-t", "tmpfs", "none", TEST_DIR),
+    "FUSE mounts": lambda: succeeds(
+        "unshare", "--mount", "sh", "-ec",
+        'exec 9<>/dev/fuse; mount -ci -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0 none "$0"', TEST_DIR),
     "overlay mounts": lambda: succeeds(
         "unshare", "--mount", "sh", "-ec", 'mount -t tmpfs none "$0"; cd "$0"; mkdir upper work; '
         "mount -t overlay -o lowerdir=/etc,upperdir=upper,workdir=work none /etc", TEST_DIR),

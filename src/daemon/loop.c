@@ -33,6 +33,7 @@
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/readmission.h"
+#include "daemon/jobs/host_crash.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/leases.h"
@@ -298,6 +299,7 @@ static void tick_before_scheduling(struct daemon *d)
     readmission_tick(d);
     eligibility_check_times(d);
     start_retries_tick(d);
+    host_crash_tick(d);
     maintenance_windows_expire(d);
     bookings_tick(d);
     eligibility_tick(d);
@@ -551,6 +553,7 @@ static int on_stop(sd_event_source *s, const struct signalfd_siginfo *si, void *
     unmanaged_flush(d);
     samples_save(d);
     load_history_save(d);
+    host_crash_on_stop(d);
     return sd_event_exit(d->event, 0);
 }
 

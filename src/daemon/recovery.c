@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/strv.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/jobs/host_crash.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/daemon.h"
 #include "daemon/leases/leases.h"
@@ -134,6 +135,7 @@ int recovery_adopt(struct daemon *d, struct err *e)
     bookings_adopt_jobs(d);
     leases_adopt_processes(d);
     vgpus_reclaim_gpus(d);
+    host_crash_on_restore(d);
     int r = store_finish_restore(d->store, e);
     if (r == 0)
         r = store_commit(d->store, e);

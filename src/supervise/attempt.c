@@ -45,10 +45,15 @@ static void advise_client(struct attempt *a, struct job_note note)
 
 void attempt_add_note(struct attempt *a, const char *text, enum job_note_kind kind)
 {
+    attempt_put_note(a, (struct job_note){ .text = text, .kind = kind });
+}
+
+void attempt_put_note(struct attempt *a, struct job_note note)
+{
     struct err e = ERR_INIT;
     if (!a->notes)
         a->notes = json_array();
-    if (!job_notes_add(a->notes, (struct job_note){ .text = text, .kind = kind }))
+    if (!job_notes_add(a->notes, note))
         return;
     if (jobdir_write_notes(a->dir, a->notes, &e) < 0)
         log_line(LOG_WARN, "cannot record a note: %s", e.text);

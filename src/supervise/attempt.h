@@ -93,6 +93,8 @@ int attempt_run(int dir, struct jobdir_spec *spec, struct err *e);
  * has started or ended. A repeated text is ignored, and a failure is only logged.
  */
 void attempt_add_note(struct attempt *a, const char *text, enum job_note_kind kind);
+/* The same for a note that may have a topic. */
+void attempt_put_note(struct attempt *a, struct job_note note);
 
 /* For attempt_run.c. */
 /* The number of tasks to spawn. With srun only the first is spawned; srun starts the others. */

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/killpoint.h"
 #include "base/log.h"
+#include "core/job/output/lost_results.h"
 #include "supervise/container/directory.h"
 #include "supervise/container/podman_apptainer.h"
 #include "supervise/exit_status.h"
@@ -32,7 +33,7 @@ static int spawn_tasks(struct attempt *a, struct err *e)
                                 .session = &a->session,
                                 .cgroup = &a->tree.cgroup,
                                 .together = attempt_own_tasks(a->spec) > 1,
-                                .confirmed = a->spec->may_wait,
+                                .confirmed = start_check_applies(a->spec),
                                 .dir = a->dir };
         struct attempt_task *t = &a->tasks[i];
         int r = task_spawn(&p, &t->process, e);
@@ -142,13 +143,13 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
     if (r == 0)
         r = open_session(a, e);
     if (r == 0)
+        r = start_check_directory(a, e);
+    if (r == 0)
         r = snapshot_keeper_start(s, &a->later, e);
     if (r == 0)
         r = frozen_job_start(a, e);
-    if (r == 0 && s->claim_output)
-        a->started.output_number = output_claim(s, &s->job.output, &a->session);
-    if (r == 0 && s->claim_error)
-        a->started.error_number = output_claim(s, &s->job.error, &a->session);
+    if (r == 0)
+        r = start_check_claim_outputs(a, s, e);
     if (r == 0 && s->first_line)
         output_note_add(s, s->first_line);
     if (r == 0)
@@ -218,12 +219,24 @@ static int write_exit(struct attempt *a, const struct jobdir_exit *x, bool ran, 
     }
 }
 
+static void record_log(struct attempt *a, const struct job_exit *x)
+{
+    int r = output_record_result(a->spec, a->started.output_start, x, a->dir);
+    if (r == 0)
+        return;
+    auto_free char *text = text_fmt("the job's log could not be written completely: %s; its other "
+                                    "files there may be incomplete too",
+                                    strerror(-r));
+    log_line(LOG_WARN, "%s", text);
+    attempt_put_note(a, (struct job_note){ .text = text, .topic = NOTE_TOPIC_LOG_ERROR });
+}
+
 static int finish(struct attempt *a, bool ran, struct err *e)
 {
     struct jobdir_exit x = { .tasks = NULL };
     fill_exit(a, &x);
     if (ran)
-        output_record_result(a->spec, a->started.output_start, &x.job, a->dir);
+        record_log(a, &x.job);
     auto_free char *snapshot_note = snapshot_keeper_finish(a->spec);
     if (snapshot_note)
         attempt_add_note(a, snapshot_note, JOB_NOTE_ADVICE);

@@ -1,5 +1,6 @@
 #include "supervise/output_file.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
@@ -13,8 +14,10 @@
 #include "core/job/default_output.h"
 #include "host/jobdir/output_result.h"
 #include "supervise/task_child.h"
+#include "supervise/task_spawn.h"
 
-#define CLAIM_WAIT_MS 30000
+#define EXIT_WAIT_MS 30000 /* for a child that has done its work */
+#define OOM_WAIT_MS 30000
 #define NOTE_WAIT_MS 2000
 #define SIZE_WAIT_MS 2000
 #define RESULT_WAIT_MS 5000
@@ -51,18 +54,40 @@ static int await_or_kill_child(pid_t pid, int ended, int wait_ms)
     return status;
 }
 
-uint32_t output_claim(const struct jobdir_spec *s, const char **name, const struct session *session)
+/* As await_or_kill_child, but it also notices a stop request. */
+static int await_start_child(pid_t pid, int ended, int dir, int *ret_status, struct err *e)
 {
+    int64_t until_us = clock_now().boot_us + TASK_SETUP_US;
+    int r = pid < 0 ? 0 : task_await_file_system(ended, dir, until_us, e);
+    *ret_status = await_or_kill_child(pid, ended, r < 0 ? 0 : EXIT_WAIT_MS);
+    return r;
+}
+
+int output_await_directory(const struct jobdir_spec *s, int dir, struct err *e)
+{
+    auto_close int fd = -1;
+    int status = 0;
+    pid_t pid = fork_with_pipe(&fd);
+    if (pid == 0)
+        child_report_output_sizes(s, fd);
+    return await_start_child(pid, fd, dir, &status, e);
+}
+
+int output_claim(const struct jobdir_spec *s, const char **name, const struct session *session,
+                 int dir, uint32_t *ret_number, struct err *e)
+{
+    int status = 0;
     auto_close int fd = -1;
     pid_t pid = fork_with_pipe(&fd);
     if (pid == 0)
         child_claim_output(s, *name, session, fd);
-    int status = await_or_kill_child(pid, fd, CLAIM_WAIT_MS);
+    int r = await_start_child(pid, fd, dir, &status, e);
     bool failed = status < 0 || status == CHILD_CLAIM_FAILED;
     uint32_t number = (uint32_t)(failed ? clock_now().wall_us / CLOCK_SECOND : status);
     auto_free char *plain = (char *)*name;
     *name = default_output_numbered(plain, number);
-    return number;
+    *ret_number = number;
+    return r;
 }
 
 struct output_start output_find_start(const struct jobdir_spec *s)
@@ -89,7 +114,7 @@ bool output_shows_gpu_oom(const struct jobdir_spec *s, struct output_start start
     pid_t pid = fork_with_pipe(&fd);
     if (pid == 0)
         child_find_gpu_oom(s, start, fd);
-    return await_child(pid, fd, CLAIM_WAIT_MS) == 0;
+    return await_child(pid, fd, OOM_WAIT_MS) == 0;
 }
 
 void output_note_add(const struct jobdir_spec *s, const char *text)
@@ -120,9 +145,43 @@ static struct output_log open_log(const struct jobdir_spec *s, const char *name,
     return (struct output_log){ open(path, flags), has_own_file ? 0 : start_bytes };
 }
 
+/*
+ * The job's processes have closed the log by exiting, which discards the error. The kernel repeats it
+ * to each later writer until one calls fsync, so the supervisor need not hold a file that may hang.
+ */
+static int close_error_of(const char *path)
+{
+    int flags = O_WRONLY | O_APPEND | O_NOFOLLOW | O_NOCTTY | O_NONBLOCK | O_CLOEXEC;
+    auto_close int fd = path && is_regular_file(path) ? open(path, flags) : -1;
+    int copy = fd < 0 ? -1 : dup(fd);
+    if (copy < 0 || close(copy) == 0)
+        return 0;
+    int error = errno;
+    (void)fsync(fd); /* or the next job with this log would get the error too */
+    return error;
+}
+
+static int find_close_error(const struct jobdir_spec *s, const char *name)
+{
+    size_t files = name && job_output_by_task(name) ? s->task_count : 1;
+    int first = 0;
+    for (uint32_t task = 0; task < files; task++) {
+        auto_free char *path = job_output_path(name, s->job_id, task);
+        int error = close_error_of(path);
+        first = first ? first : error;
+    }
+    return first;
+}
+
+/* Shared with the child. A pipe may be too small for both lines. */
+struct log_report {
+    int close_error; /* an errno value, or 0 */
+    struct output_result result;
+};
+
 static _Noreturn void find_result_as_user(const struct jobdir_spec *s, struct output_start start,
                                           const struct job_exit *x, int ended,
-                                          struct output_result *ret)
+                                          struct log_report *ret)
 {
     uint32_t task = x->task > 0 ? (uint32_t)x->task : 0;
     if (child_continue_as_user(s, ended, NULL) < 0)
@@ -130,9 +189,12 @@ static _Noreturn void find_result_as_user(const struct jobdir_spec *s, struct ou
     bool is_relative = s->job.output[0] != '/';
     if (chdir(s->job.cwd) < 0 && is_relative)
         _exit(1);
+    int of_output = find_close_error(s, s->job.output);
+    int of_errors = find_close_error(s, s->job.error);
+    ret->close_error = of_output ? of_output : of_errors;
     output_result_find(open_log(s, s->job.output, task, start.output_bytes),
                        open_log(s, s->job.error, task, start.error_bytes),
-                       job_exit_final_state(x) == JOB_FAILED, ret);
+                       job_exit_final_state(x) == JOB_FAILED, &ret->result);
     _exit(0);
 }
 
@@ -143,23 +205,24 @@ static bool has_log(const struct job_spec *job)
     return job->error || !text_same(job->output, "/dev/null");
 }
 
-void output_record_result(const struct jobdir_spec *s, struct output_start start,
-                          const struct job_exit *x, int dir)
+int output_record_result(const struct jobdir_spec *s, struct output_start start,
+                         const struct job_exit *x, int dir)
 {
     struct err e = ERR_INIT;
     auto_close int fd = -1;
     if (!has_log(&s->job) || x->kind == EXIT_NOT_STARTED)
-        return;
-    /* A pipe may be too small for both lines. */
-    struct output_result *result =
-        mmap(NULL, sizeof *result, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (result == MAP_FAILED)
-        return;
+        return 0;
+    struct log_report *report =
+        mmap(NULL, sizeof *report, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (report == MAP_FAILED)
+        return 0;
     pid_t pid = fork_with_pipe(&fd);
     if (pid == 0)
-        find_result_as_user(s, start, x, fd, result);
+        find_result_as_user(s, start, x, fd, report);
     int status = await_or_kill_child(pid, fd, RESULT_WAIT_MS);
-    if (status == 0 && jobdir_write_result(dir, result, s->job.append, &e) < 0)
+    if (status == 0 && jobdir_write_result(dir, &report->result, s->job.append, &e) < 0)
         log_line(LOG_WARN, "cannot record the job's last line: %s", e.text);
-    (void)munmap(result, sizeof *result); /* It fails only for an invalid range. */
+    int close_error = report->close_error;
+    (void)munmap(report, sizeof *report); /* It fails only for an invalid range. */
+    return close_error > 0 ? -close_error : 0;
 }

@@ -11,11 +11,15 @@
 
 /*
  * Creates a new file for a default name (core/job/default_output.h), before the tasks that share it
- * exist. Updates `name`, a field of `s`, and returns its number, or 0. After 30 s, or if no small
- * number is free, that is the time in seconds. Other errors leave the name, and a task reports them.
+ * exist. Updates `name`, a field of `s`, and gives its number, or 0. If no small number is free, that
+ * is the time in seconds. So it is after a failure, which is that of task_await_file_system for the job
+ * directory `dir`. Other errors leave the name, and a task reports them.
  */
-uint32_t output_claim(const struct jobdir_spec *s, const char **name,
-                      const struct session *session);
+int output_claim(const struct jobdir_spec *s, const char **name, const struct session *session,
+                 int dir, uint32_t *ret_number, struct err *e);
+
+/* Looks at the working directory and the output. Fails only as task_await_file_system does. */
+int output_await_directory(const struct jobdir_spec *s, int dir, struct err *e);
 
 /* Returns the sizes of the files to which the attempt will append; 0 if unknown after 2 s. */
 struct output_start output_find_start(const struct jobdir_spec *s);
@@ -27,8 +31,11 @@ void output_note_add(const struct jobdir_spec *s, const char *text);
 bool output_shows_gpu_oom(const struct jobdir_spec *s, struct output_start start,
                           const struct job_exit *x);
 
-/* Records the last line and the error in the job directory, unless reading takes over 5 s. */
-void output_record_result(const struct jobdir_spec *s, struct output_start start,
-                          const struct job_exit *x, int dir);
+/*
+ * Records the last line and the error in the job directory, unless reading takes over 5 s. Returns 0,
+ * or the negative errno with which closing one of the logs has failed, as over a quota on NFS.
+ */
+int output_record_result(const struct jobdir_spec *s, struct output_start start,
+                         const struct job_exit *x, int dir);
 
 #endif

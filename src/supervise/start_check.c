@@ -2,16 +2,57 @@
 
 #include <errno.h>
 
+#include "base/cleanup.h"
+#include "host/snapshot/manifest.h"
+#include "supervise/output_file.h"
+
+bool start_check_applies(const struct jobdir_spec *s)
+{
+    return !s->job.attached && !s->job.replica;
+}
+
+static int record_result(struct attempt *a, int result)
+{
+    if (result == -ECANCELED)
+        a->stop = jobdir_read_stop(a->dir, NULL);
+    a->later = result == -EAGAIN || result == -ETIMEDOUT;
+    return result;
+}
+
+static bool supervisor_needs_directory(const struct job_spec *job)
+{
+    auto_free char *snapshot = snapshot_of_path(job->cwd);
+    return snapshot || job->freeze || job->container.image;
+}
+
+int start_check_directory(struct attempt *a, struct err *e)
+{
+    if (!start_check_applies(a->spec) || !supervisor_needs_directory(&a->spec->job))
+        return 0;
+    return record_result(a, output_await_directory(a->spec, a->dir, e));
+}
+
+static int claim(struct attempt *a, const char **name, uint32_t *ret_number, struct err *e)
+{
+    int r = output_claim(a->spec, name, &a->session, a->dir, ret_number, e);
+    return start_check_applies(a->spec) ? record_result(a, r) : 0;
+}
+
+int start_check_claim_outputs(struct attempt *a, struct jobdir_spec *s, struct err *e)
+{
+    int r = s->claim_output ? claim(a, &s->job.output, &a->started.output_number, e) : 0;
+    if (r == 0 && s->claim_error)
+        r = claim(a, &s->job.error, &a->started.error_number, e);
+    return r;
+}
+
 int start_check_tasks(struct attempt *a, struct err *e)
 {
     int64_t until_us = clock_now().boot_us + TASK_SETUP_US;
     int r = 0;
-    if (!a->spec->may_wait)
+    if (!start_check_applies(a->spec))
         return 0;
     for (unsigned i = 0; r == 0 && i < a->running; i++)
-        r = task_confirm(&a->tasks[i].process, a->dir, until_us, e);
-    if (r == -ECANCELED)
-        a->stop = jobdir_read_stop(a->dir, NULL);
-    a->later = r == -EAGAIN;
-    return r;
+        r = task_confirm(&a->tasks[i].process, a->spec->may_wait, a->dir, until_us, e);
+    return record_result(a, r);
 }

@@ -1,18 +1,25 @@
 /*
  * start_check.h - finds out, before `started` is written, whether the host lets a batch job start.
  *
- * divvyd takes `started` for a run: it notifies, charges and releases dependent jobs. A job that may
- * wait for its directory (jobdir_spec.may_wait) therefore has none until its tasks have entered that.
+ * divvyd takes `started` for a run: it notifies, charges and releases dependent jobs. A batch job
+ * therefore has none until its tasks have entered their directory. It is tried again later if that
+ * hangs, and after an error of the host if jobdir_spec.may_wait is set.
  */
 #ifndef DIVVY_SUPERVISE_START_CHECK_H
 #define DIVVY_SUPERVISE_START_CHECK_H
 
 #include "supervise/attempt.h"
 
-/*
- * Waits for the setup of the spawned tasks, for at most TASK_SETUP_US. Fails as task_confirm does, and
- * then sets a->later or a->stop.
- */
+/* False for `divvy run` and replicas, which count as started while their directory hangs. */
+bool start_check_applies(const struct jobdir_spec *s);
+
+/* Each of the following waits for at most TASK_SETUP_US. A failure sets a->later or a->stop. */
+
+/* Tries the directory first, if the supervisor needs it for a container or a snapshot. */
+int start_check_directory(struct attempt *a, struct err *e);
+/* Claims the default names of the output (output_claim). `s` is a->spec. */
+int start_check_claim_outputs(struct attempt *a, struct jobdir_spec *s, struct err *e);
+/* Waits for the setup of the spawned tasks. */
 int start_check_tasks(struct attempt *a, struct err *e);
 
 #endif

@@ -414,18 +414,25 @@ void task_await(struct task_process *c)
     (void)poll_setup(c, (int)(TASK_SETUP_US / 1000)); /* a failure is in its error report */
 }
 
-int task_confirm(struct task_process *c, int dir, int64_t until_us, struct err *e)
+int task_await_file_system(int fd, int dir, int64_t until_us, struct err *e)
 {
-    struct job_exit x = { .kind = EXIT_NONE };
-    while (!poll_setup(c, STOP_CHECK_MS)) {
-        if (!c->in_setup)
-            return 0;
+    struct pollfd p = { .fd = fd, .events = POLLIN };
+    while (poll(&p, 1, STOP_CHECK_MS) <= 0) {
         if (jobdir_read_stop(dir, NULL) != JOBDIR_STOP_NONE)
             return err_set(e, -ECANCELED, "stopped before it started");
         if (clock_now().boot_us >= until_us)
-            return err_set(e, -EAGAIN,
+            return err_set(e, -ETIMEDOUT,
                            "the file system of its working directory or output does not respond");
     }
+    return 0;
+}
+
+int task_confirm(struct task_process *c, bool may_wait, int dir, int64_t until_us, struct err *e)
+{
+    struct job_exit x = { .kind = EXIT_NONE };
+    int r = c->in_setup ? task_await_file_system(c->go, dir, until_us, e) : 0;
+    if (r < 0 || !poll_setup(c, 0) || !may_wait)
+        return r;
     (void)task_report(c, &x); /* the child wrote it before CHILD_LATER */
     return err_set(e, -EAGAIN, "%s", x.text);
 }

@@ -5,7 +5,7 @@
  * release socket closes and the child exits.
  *
  *     task_spawn(&p, &child, e);
- *     task_confirm(&child, dir, until_us, e);
+ *     task_confirm(&child, may_wait, dir, until_us, e);
  *     … write `started` …
  *     task_release(&child, streams, terminal, e);
  *     … waitpid …; if (task_report(&child, &exit)) it failed before exec
@@ -61,10 +61,14 @@ void task_await(struct task_process *c);
 
 /*
  * Waits until a child spawned with `confirmed` has entered its directory and opened its output.
- * -EAGAIN: the host prevents that, or it is still trying at the boot time `until_us`. -ECANCELED:
- * the job directory `dir` has a stop request. Other failures are left for task_report.
+ * -ETIMEDOUT: it is still trying at the boot time `until_us`. -ECANCELED: the job directory `dir` has
+ * a stop request. -EAGAIN: the host prevents it, and the job `may_wait`. Other failures are left for
+ * task_report.
  */
-int task_confirm(struct task_process *c, int dir, int64_t until_us, struct err *e);
+int task_confirm(struct task_process *c, bool may_wait, int dir, int64_t until_us, struct err *e);
+
+/* Waits until `fd` is readable or closed, as when a child has ended. Fails as task_confirm does. */
+int task_await_file_system(int fd, int dir, int64_t until_us, struct err *e);
 
 /* Bounds these waits, since a hung file system would keep the GPUs and block the other tasks. */
 #define TASK_SETUP_US (30 * CLOCK_SECOND)

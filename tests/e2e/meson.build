@@ -29,3 +29,6 @@ executable('gated_program', 'sharing/gated_program.c', include_directories: [src
   dependencies: [dl_dep, threads_dep])
 executable('service_server', 'services/service_server.c', '../../src/sim/probe/probe_cuda_loader.c',
   '../../src/sim/probe/probe_load.c', dependencies: [base_dep, dl_dep, threads_dep])
+
+# The installed supervisor is static, so libwall_clock.so cannot move its clocks.
+executable('divvy-supervise', '../../src/supervise/main.c', dependencies: supervise_dep)

@@ -1,4 +1,5 @@
 """clocks.py - moves divvyd's clocks by preloading wall_clock.c."""
+import shlex
 import struct
 import time
 
@@ -36,3 +37,28 @@ class WallClock:
     def put_forward(self, seconds: int) -> None:
         with open(self.file, "r+b") as file:
             file.write(struct.pack("q", seconds))
+
+
+class BothClocks(WallClock):
+    """The time of day and CLOCK_BOOTTIME, of divvyd and also of its supervisors, which inherit no environment."""
+
+    def __init__(self, box: harness.Box) -> None:
+        super().__init__(box)
+        self.boot_file = box.folder / "boot_clock"
+        self.boot_file.write_bytes(struct.pack("q", 0))
+        self.skipped = 0
+        env, libexec = box.divvy.daemon_env, box.folder / "libexec"
+        env["BOOT_CLOCK"] = str(self.boot_file)
+        libexec.mkdir()
+        for program in harness.PROGRAMS.iterdir():
+            if program.name != "divvy-supervise":
+                (libexec / program.name).symlink_to(program)
+        command = ["env", "ASAN_OPTIONS=verify_asan_link_order=0", *(f"{name}={value}" for name, value in env.items()),
+                   str(harness.BUILD / "tests/e2e/divvy-supervise")]
+        harness.write_program(libexec / "divvy-supervise", f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
+        env["DIVVY_LIBEXEC"] = str(libexec)
+
+    def skip_boot_time(self, seconds: int) -> None:
+        self.skipped += seconds
+        with open(self.boot_file, "r+b") as file:
+            file.write(struct.pack("q", self.skipped))

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/file_probe.h"
 #include "base/location/id_prefix.h"
 #include "client/render/job_status_message.h"
 #include "core/job/job_array.h"
@@ -14,6 +15,24 @@
 /* A file server or a Slurm node has its own clock, and may write a file late. */
 #define LATE_WRITE_US (2 * CLOCK_SECOND)
 #define LATE_CLUSTER_WRITE_US CLOCK_MINUTE
+
+#define RESPONSE_WAIT_MS 5000
+#define HUNG_MEMORY_US (30 * CLOCK_SECOND) /* so that a sweep costs one wait, not one per task */
+
+bool job_output_responds(uid_t owner, const char *path)
+{
+    static uid_t hung_owner;
+    static int64_t hung_until_boot_us;
+    if (geteuid() == owner)
+        return true;
+    if (owner == hung_owner && clock_now().boot_us < hung_until_boot_us)
+        return false;
+    if (file_responds(path, RESPONSE_WAIT_MS))
+        return true;
+    hung_owner = owner;
+    hung_until_boot_us = clock_now().boot_us + HUNG_MEMORY_US;
+    return false;
+}
 
 /* The job's owner controls the path, and must not choose what is read with another user's rights. */
 static bool is_log_of_owner(const struct job_view *v, const char *path, const struct stat *st)
@@ -66,6 +85,8 @@ int job_output_open(const struct job_view *v, uint32_t task, bool errors, char *
     /* Before the first start, an existing file belongs to another job. */
     bool is_requeued = v->attempt > (v->state == JOB_PENDING ? 0 : 1);
     bool own = v->start_wall_us || is_requeued;
+    if (own && !job_output_responds(v->uid, path))
+        return err_set(e, -ETIMEDOUT, "the file system of %s does not respond", path);
     int fd = own ? open_log(v, path) : -1;
     if (fd >= 0 && ret_path)
         *ret_path = take_ptr(path);

@@ -147,7 +147,7 @@ static size_t fill(struct daemon *d, struct booking *b, size_t most, booked_star
     c.ids = booked_jobs_list_pending(d, b, now, &c.count);
     for (size_t i = 0; i < c.count && started < most && c.refused_count < REFUSALS_MAX; i++) {
         struct job *j = jobs_find(d, c.ids[i]);
-        if (is_like_a_refused_job(&c, j))
+        if (j->retry_delayed || is_like_a_refused_job(&c, j)) /* a probe may have just begun */
             continue;
         if (try_job(b, j, start, now))
             started++;

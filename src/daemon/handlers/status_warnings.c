@@ -24,6 +24,7 @@
 #include "daemon/housekeeping/housekeeping.h"
 #include "core/metrics/dcgm.h"
 #include "daemon/jobs/readmission.h"
+#include "daemon/jobs/host_crash.h"
 #include "daemon/jobs/start_retries.h"
 
 static void add_disk_warning(const struct daemon *d, struct config_warnings *ret)
@@ -88,6 +89,7 @@ void status_warnings_collect(const struct daemon *d, const struct api_caller *wh
     services_add_warnings(d, ret);
     bookings_add_warnings(d, ret);
     start_retries_add_warnings(d, who, ret);
+    host_crash_add_warning(d, who, ret);
     readmission_add_warning(d, ret);
 }
 

@@ -33,6 +33,13 @@ struct readmission {
     uint64_t moved;
 };
 
+/* See host_crash.h. */
+struct crash_watch {
+    bool checked;          /* a crash before this boot has been looked for */
+    int64_t alive_boot_us; /* of the latest record that the host is alive; 0: none */
+    int64_t ended_boot_us; /* of the latest end of a job; 0: none */
+};
+
 struct jobs {
     struct job_storage storage;
     struct map all;         /* id -> struct job */
@@ -58,11 +65,13 @@ struct jobs {
     size_t todo_count, todo_alloc;
     struct map retries;         /* id -> struct start_retry */
     int64_t next_retry_wall_us; /* no delay in `retries` ends before this */
+    struct map outages;         /* uid -> struct outage */
     struct map sweeps;          /* ID of a sweep with on_sweep_end -> struct sweep */
     struct map hook_queues;     /* uid -> struct hook_queue */
     struct map param_owners;    /* set of the users who have had parameters or a batch file */
     struct job_log log;
     struct readmission readmission;
+    struct crash_watch crash_watch;
 };
 
 /* ---- jobs.c ---- */

@@ -13,6 +13,7 @@
 #include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/dependency_counts.h"
 #include "daemon/jobs/readmission.h"
+#include "daemon/jobs/host_crash.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/users/users.h"
@@ -59,6 +60,7 @@ void jobs_done(struct daemon *d)
     eligibility_done(d);
     sweeps_done(d->jobs);
     start_retries_done(d->jobs);
+    d->jobs->crash_watch = (struct crash_watch){ .checked = false };
     job_counts_done(d);
     free(d->jobs->active);
     d->jobs->active = NULL;
@@ -471,13 +473,13 @@ static void reset_outcome(struct job *j)
 /* Tells those who wait for the job, or keep records of it, about its new state. */
 static void propagate_state(struct job *j)
 {
+    start_retries_on_state_change(j);
     if (j->state == JOB_PENDING) {
         j->daemon->jobs->auto_sized_for = 0;
         readmission_request(j);
         eligibility_on_hold_change(j);
     } else if (j->state == JOB_RUNNING || job_state_ended(j->state)) {
         eligibility_on_state_change(j);
-        start_retries_on_state_change(j);
         failure_limit_apply(j);
     }
     if (j->state == JOB_RUNNING)
@@ -517,6 +519,8 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
         job_log_transition(j, ev);
         notify_transition(j, ev);
     }
+    if (to == JOB_RUNNING || job_state_ended(to))
+        host_crash_on_state_change(j);
     if (job_state_ended(to)) {
         d->jobs->ended[to]++;
         if (!j->attempt) {

@@ -2,10 +2,12 @@
 
 #include <stdlib.h>
 
+#include "base/macros.h"
 #include "base/parse/config_warning.h"
 #include "core/job/start/start_retry.h"
 #include "daemon/jobs/internal.h"
 #include "daemon/jobs/job_log.h"
+#include "daemon/jobs/outages.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/store/job_update.h"
 
@@ -15,6 +17,8 @@
 struct start_retry {
     struct job *job;
     int64_t at_wall_us; /* of its next or present try; 0: its fault seems to be gone */
+    bool delayed;       /* that time has not come */
+    bool doubtful;      /* see sched_set_doubtful */
 };
 
 static struct start_retry *retry_of(const struct job *j)
@@ -22,14 +26,51 @@ static struct start_retry *retry_of(const struct job *j)
     return map_get(&j->daemon->jobs->retries, j->id);
 }
 
-void start_retries_add_job(struct job *j)
+static bool must_wait(const struct job *j)
 {
-    if (!j->start_failed_wall_us)
+    const struct start_retry *r = retry_of(j);
+    return j->state == JOB_PENDING && ((r && r->delayed) || outages_delay(j));
+}
+
+static void update_doubt(const struct job *j)
+{
+    const struct start_retry *r = retry_of(j);
+    sched_set_doubtful(j->daemon->sched, j->id, (r && r->doubtful) || outages_directory_hangs(j));
+}
+
+static void update_delay(struct job *j)
+{
+    update_doubt(j);
+    if (j->state != JOB_PENDING || j->retry_delayed == must_wait(j))
         return;
-    struct start_retry entry = { .job = j, .at_wall_us = clock_now().wall_us };
+    j->retry_delayed = !j->retry_delayed;
+    eligibility_on_hold_change(j);
+    api_job_changed(j->daemon->api, j->id);
+}
+
+static void update_delays_of(struct daemon *d, uid_t uid)
+{
+    struct job *j;
+    for (size_t i = 0; (j = jobs_next(d, &i));)
+        if (j->uid == uid && j->state == JOB_PENDING)
+            update_delay(j);
+}
+
+static void add_retry(struct job *j)
+{
+    struct start_retry entry = { .job = j, .at_wall_us = clock_now().wall_us, .doubtful = true };
     map_put(&j->daemon->jobs->retries, j->id, mem_dup(&entry, sizeof entry));
     job_owner_of(j->daemon, j->uid)->failed_starts++;
-    sched_set_doubtful(j->daemon->sched, j->id, true);
+}
+
+void start_retries_add_job(struct job *j)
+{
+    if (j->start_failed_wall_us)
+        add_retry(j);
+    if (!start_retries_exist(j->daemon))
+        return;
+    j->retry_delayed = must_wait(j);
+    update_doubt(j);
 }
 
 void start_retries_done(struct jobs *all)
@@ -38,6 +79,7 @@ void start_retries_done(struct jobs *all)
     for (size_t i = 0; (r = map_next(&all->retries, &i));)
         free(r);
     map_done(&all->retries);
+    outages_done(all);
 }
 
 /* ---- a failed try ---- */
@@ -52,7 +94,7 @@ void start_retries_on_fault(struct job *j)
 static void record_first_failure(struct job *j, int64_t now_wall_us)
 {
     j->start_failed_wall_us = now_wall_us; /* saved with the reason */
-    start_retries_add_job(j);
+    add_retry(j);
     uint32_t count = job_owner_of(j->daemon, j->uid)->failed_starts;
     if (count <= LOGGED_JOBS_MAX)
         job_log(j, LOG_WARN, "%s; it stays pending%s", j->attempt->exit.text,
@@ -84,7 +126,9 @@ void start_retries_delay(struct job *j)
                                         job_owner_of(j->daemon, j->uid)->failed_starts);
     if (r->at_wall_us < all->next_retry_wall_us)
         all->next_retry_wall_us = r->at_wall_us;
-    sched_set_doubtful(j->daemon->sched, j->id, true);
+    r->delayed = r->doubtful = true;
+    if (outages_on_failed_try(j, took_us))
+        update_delays_of(j->daemon, j->uid);
 
     struct reason why = { .count = 0 };
     struct reason_clause c = { .code = REASON_START_FAILED,
@@ -102,13 +146,10 @@ void start_retries_delay(struct job *j)
 
 /* ---- the next try ---- */
 
-static void end_delay(struct job *j)
+static void end_delay(struct start_retry *r)
 {
-    if (!j->retry_delayed)
-        return;
-    j->retry_delayed = false;
-    eligibility_on_hold_change(j);
-    api_job_changed(j->daemon->api, j->id);
+    r->delayed = false;
+    update_delay(r->job);
 }
 
 void start_retries_tick(struct daemon *d)
@@ -116,12 +157,14 @@ void start_retries_tick(struct daemon *d)
     struct jobs *all = d->jobs;
     struct start_retry *r;
     int64_t now_wall_us = clock_now().wall_us;
+    for (uid_t uid; outages_take_due(d, &uid);)
+        update_delays_of(d, uid);
     if (now_wall_us < all->next_retry_wall_us)
         return;
     all->next_retry_wall_us = INT64_MAX;
     for (size_t i = 0; (r = map_next(&all->retries, &i));) {
         if (r->at_wall_us <= now_wall_us)
-            end_delay(r->job);
+            end_delay(r);
         else if (r->at_wall_us < all->next_retry_wall_us)
             all->next_retry_wall_us = r->at_wall_us;
     }
@@ -132,7 +175,6 @@ static void reset_failures(struct job *j, int64_t wall_us)
 {
     struct daemon *d = j->daemon;
     struct err e = ERR_INIT;
-    sched_set_doubtful(d->sched, j->id, false);
     j->start_failed_wall_us = wall_us;
     if (store_set_why(d->store, &j->facts, j->why, &e) < 0)
         job_log(j, LOG_ERROR, "%s", e.text);
@@ -143,18 +185,7 @@ static void forget_failures(struct job *j)
     free(map_remove(&j->daemon->jobs->retries, j->id));
     job_owner_of(j->daemon, j->uid)->failed_starts--;
     reset_failures(j, 0);
-}
-
-/* It keeps its entry, so that its start ends the wait of its owner's other jobs. */
-void start_retries_release(struct job *j)
-{
-    if (!j->start_failed_wall_us)
-        return;
-    int64_t now_wall_us = clock_now().wall_us;
-    retry_of(j)->at_wall_us = now_wall_us;
-    reset_failures(j, now_wall_us);
-    end_delay(j);
-    j->daemon->schedule = true; /* it may preempt again */
+    update_doubt(j);
 }
 
 /*
@@ -168,26 +199,53 @@ static void try_all_of(struct daemon *d, uid_t uid)
         if (r->job->uid != uid)
             continue;
         r->at_wall_us = 0;
-        sched_set_doubtful(d->sched, r->job->id, false);
-        end_delay(r->job);
+        r->doubtful = false;
+        end_delay(r);
     }
+}
+
+/* It keeps its entry, so that its start ends the wait of its owner's other jobs. */
+void start_retries_release(struct job *j)
+{
+    struct start_retry *r = retry_of(j);
+    j->daemon->schedule = true; /* it may preempt again */
+    if (outages_end(j->daemon, j->uid)) {
+        update_delays_of(j->daemon, j->uid);
+        try_all_of(j->daemon, j->uid);
+    }
+    if (!r)
+        return;
+    r->at_wall_us = clock_now().wall_us;
+    r->doubtful = false;
+    reset_failures(j, r->at_wall_us);
+    end_delay(r);
 }
 
 /* The last try counts as a start whatever happens, so it proves nothing. */
 static bool has_recovered(struct job *j)
 {
-    if (j->state != JOB_RUNNING || !retry_of(j)->at_wall_us)
+    const struct start_retry *r = retry_of(j);
+    if (j->state != JOB_RUNNING)
         return false;
-    return !start_retry_expired(j->start_failed_wall_us, clock_now().wall_us);
+    if (outages_directory_hangs(j))
+        return true;
+    return r && r->at_wall_us && !start_retry_expired(j->start_failed_wall_us, clock_now().wall_us);
 }
 
 void start_retries_on_state_change(struct job *j)
 {
-    if (!j->start_failed_wall_us)
+    bool is_trying = j->state == JOB_STARTING || j->state == JOB_ENDING;
+    if (is_trying || !start_retries_exist(j->daemon))
         return;
     bool recovered = has_recovered(j);
-    j->retry_delayed = false;
-    forget_failures(j);
+    if (j->state != JOB_PENDING)
+        j->retry_delayed = false;
+    if (j->start_failed_wall_us && (j->state == JOB_RUNNING || job_state_ended(j->state)))
+        forget_failures(j);
+    if (outages_on_state_change(j))
+        update_delays_of(j->daemon, j->uid);
+    else if (j->state == JOB_PENDING)
+        update_delay(j);
     if (recovered)
         try_all_of(j->daemon, j->uid);
 }
@@ -196,17 +254,20 @@ void start_retries_on_state_change(struct job *j)
 
 bool start_retries_exist(const struct daemon *d)
 {
-    return d->jobs->retries.count > 0;
+    return d->jobs->retries.count > 0 || d->jobs->outages.count > 0;
 }
 
 struct reason_clause start_retries_clause(const struct job *j)
 {
+    const struct start_retry *r = retry_of(j);
+    if (!r || !r->delayed)
+        return outages_clause(j);
     struct reason why;
     job_why(j, &why);
     struct reason_clause c = { .code = REASON_START_FAILED };
     if (why.count)
         c = why.clauses[0];
-    c.until_wall_us = retry_of(j)->at_wall_us;
+    c.until_wall_us = MAX_OF(r->at_wall_us, outages_delay(j) ? outages_clause(j).until_wall_us : 0);
     return c;
 }
 

@@ -7,7 +7,8 @@
  *
  * A batch job's failed try is withdrawn, and the next one gets the same attempt number. Nothing that
  * counts attempts therefore sees it. Only the time of the first failure and the reason are stored,
- * so a restart of divvyd tries every job at once.
+ * so a restart of divvyd tries every job at once. A slow failure also delays its owner's other
+ * jobs (outages.h).
  *
  *     start_retries_on_fault(j);
  *     …
@@ -31,9 +32,9 @@ void start_retries_delay(struct job *j);
 
 /* Call when a job is added to the table. */
 void start_retries_add_job(struct job *j);
-/* Call when a job has started or ended, in the same transaction. */
+/* Call when a job's state has changed, in the same transaction. */
 void start_retries_on_state_change(struct job *j);
-/* Lets a pending job start afresh, without delay. Requires an open transaction. */
+/* Lets a pending job start afresh, and ends its owner's outage. Requires an open transaction. */
 void start_retries_release(struct job *j);
 
 /* Makes the jobs whose delay is over eligible. */

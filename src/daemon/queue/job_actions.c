@@ -52,14 +52,15 @@ static bool has_started(const struct job *j)
 static int release(struct job *j, const struct api_caller *who, struct err *e)
 {
     bool failed_to_start = j->state == JOB_PENDING && j->start_failed_wall_us;
-    if (!j->hold && !failed_to_start)
+    bool awaits_probe = j->retry_delayed && !j->hold; /* ending a hold repairs no directory */
+    if (!j->hold && !failed_to_start && !awaits_probe)
         return err_set(e, -EALREADY, "job %s is not held", job_label(&j->facts).text);
     if (j->hold == JOB_HOLD_OPERATOR && !who->is_operator)
         return err_set(e, -EPERM, "job %s is held by an operator; only operators can release it",
                        job_label(&j->facts).text);
     readmission_request(j);
     int r = job_set_hold(j, JOB_HOLD_NONE, NULL, e);
-    if (r == 0 && failed_to_start)
+    if (r == 0 && (failed_to_start || awaits_probe))
         start_retries_release(j);
     return r;
 }

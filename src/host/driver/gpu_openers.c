@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -93,6 +94,19 @@ static bool opens_device(int fd_dir, const char *fd)
 {
     struct stat link;
     return fstatat(fd_dir, fd, &link, AT_SYMLINK_NOFOLLOW) == 0 && (link.st_mode & S_IRWXU);
+}
+
+/* Asks no file server, which may be down: the file may be in a user's site-packages/nvidia. */
+static bool stat_from_cache(int dir, const char *name, struct stat *ret)
+{
+    struct statx x;
+    if (statx(dir, name, AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO, &x) < 0)
+        return errno == EPERM && fstatat(dir, name, ret, 0) == 0; /* an old seccomp profile */
+    *ret = (struct stat){ .st_dev = makedev(x.stx_dev_major, x.stx_dev_minor),
+                          .st_ino = x.stx_ino,
+                          .st_mode = x.stx_mode,
+                          .st_rdev = makedev(x.stx_rdev_major, x.stx_rdev_minor) };
+    return true;
 }
 
 /* The node itself, or with `by_number` another one for the same device, as a container has. */
@@ -212,8 +226,7 @@ static const struct node *open_node(const struct nodes *n, int proc, pid_t pid, 
         if (len <= 0)
             continue;
         target[len] = '\0';
-        /* Stat only likely matches: a file on a dead network server would block forever. */
-        if (!strstr(target, "nvidia") || fstatat(dirfd, entry->d_name, &st, 0) < 0)
+        if (!strstr(target, "nvidia") || !stat_from_cache(dirfd, entry->d_name, &st))
             continue;
         const struct node *node = same_node(n, &st, opens_device(dirfd, entry->d_name));
         if (node)

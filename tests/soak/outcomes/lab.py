@@ -45,14 +45,15 @@ BOTH = {**SPOT, "normal": {**SPOT["normal"], **SERVING["normal"]},
 
 class Lab:
     def __init__(self, box: harness.Box, configuration: str, gpus: str, qos: "dict | None" = None,
-                 default_time: float = inf, ram_mib: float = inf, **settings: object) -> None:
+                 default_time: float = inf, ram_mib: float = inf, clock: Any = clocks.WallClock,
+                 **settings: object) -> None:
         """`default_time` scales the initial one down. With `ram_mib`, the host has only that much RAM.
 
         `settings` are further keys of divvy.yaml, except that `epilog` is a shell command.
         """
         self.box, self.personal = box, configuration == "personal"
         self.settings = {**settings, **({"qos": qos} if qos else {})}
-        self.clock = clocks.WallClock(box)
+        self.clock = clock(box)
         box.machine.up(*gpus.split())
         models = {model["board"]: model["memory_mib"] for model in json.loads(box.machine.sim("boards", "--json").stdout)}
         self.record = Record(configuration, tuple(models[card["board"]] for card in box.machine.status()["cards"]),

@@ -5,6 +5,9 @@ A scene asserts nothing. It leaves work running when it returns, and Lab.conclud
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+import clocks
+import failing_mounts
+
 from .lab import BEN, CAROL, LATE, SERVING, SPOT, Lab
 
 HOUR, DAY = 3600, 86400
@@ -56,6 +59,27 @@ def preemption_for_a_job_whose_directory_is_away(lab: Lab) -> None:
     with lab.away("home"):
         lab.finish(gate)
         lab.pause(LATE)
+
+
+@scene("setup share", "rtx4090:2", needs="FUSE mounts", clock=clocks.BothClocks)
+def outage_of_one_home(lab: Lab) -> None:
+    """The first tries hang on both GPUs. Only their timeout is skipped, so any further try would idle a GPU."""
+    gate = lab.submit("gate", BEN, gpus=2, limit=HOUR)
+    lab.started(gate)
+    tasks = lab.sweep("task", list(range(2000, 2006)), gpus=1, limit=HOUR, seconds=1, directory="home")
+    colleagues = [lab.submit(f"colleague-{i}", BEN, gpus=1, limit=HOUR, seconds=1) for i in range(4)]
+
+    def states() -> list[str]:
+        return [lab.shown(task)["state"] for task in tasks[:2]]
+    with lab.window("away", name="home"), failing_mounts.hung(lab.box.folder / "home"):
+        lab.finish(gate)
+        lab.wait(lambda: states() == ["starting"] * 2)
+        lab.wait(lambda: states() == ["pending"] * 2 or lab.clock.skip_boot_time(2))
+        lab.ended(*colleagues)
+        lab.ended(lab.submit("meanwhile", CAROL, gpus=2, limit=HOUR, seconds=1))
+    lab.clock.put_forward(700)  # the longest wait for the next try
+    lab.ended(*tasks)
+    lab.submit("afterwards", CAROL, gpus=2, limit=HOUR, seconds=1)
 
 
 @scene("setup share", "rtx4090:2", default_time=8)

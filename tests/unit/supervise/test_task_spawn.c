@@ -132,10 +132,10 @@ static void a_hung_setup_is_given_up_or_stopped(void **state)
     auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, go), 0);
     struct task_process child = { .go = go[0], .error_pipe = -1, .in_setup = true };
-    assert_int_equal(task_confirm(&child, dir, clock_now().boot_us, &e), -EAGAIN);
+    assert_int_equal(task_confirm(&child, true, dir, clock_now().boot_us, &e), -ETIMEDOUT);
     assert_non_null(strstr(e.text, "does not respond"));
     assert_int_equal(jobdir_stop(dir, JOBDIR_STOP_CANCEL, NULL, &e), 0);
-    assert_int_equal(task_confirm(&child, dir, INT64_MAX, &e), -ECANCELED);
+    assert_int_equal(task_confirm(&child, true, dir, INT64_MAX, &e), -ECANCELED);
     task_drop(&child);
     assert_int_equal(close(go[1]), 0);
     assert_int_equal(file_remove_tree(AT_FDCWD, path, NULL), 0);

@@ -80,9 +80,9 @@ static char **warnings_with_code(const struct daemon_view *v, const char *code)
 static char **fault_warnings(const struct daemon_view *v)
 {
     static const char *const codes[] = {
-        "arbiter_failed",   "backup_failed",       "card_undecided",
-        "database_missing", "filter_not_enforced", "filter_removed",
-        "monitor_stopped",  "mps_server",          "timeslice_failed",
+        "arbiter_failed",      "backup_failed",  "card_undecided",  "database_missing",
+        "filter_not_enforced", "filter_removed", "monitor_stopped", "mps_server",
+        "timeslice_failed",    "host_crash",
     };
     char **all = NULL;
     for (size_t i = 0; i < ARRAY_LEN(codes); i++) {

@@ -8,6 +8,8 @@
 #include "base/location/id_prefix.h"
 #include "client/command/job_ids.h"
 #include "client/command/job_output.h"
+#include "core/job/output/job_notes.h"
+#include "core/job/output/lost_results.h"
 #include "client/command/option_rows.h"
 #include "client/command/own_jobs.h"
 #include "client/render/job_status_message.h"
@@ -155,6 +157,15 @@ static int follow(struct client *c, uint64_t id, int fd, struct err *e)
     }
 }
 
+/* Returns true if the job has a note on this topic. */
+static bool report_note(const struct job_view *v, const char *topic)
+{
+    int at = job_notes_find(v->notes, topic);
+    if (at >= 0)
+        subcommand_note("%s", job_notes_at(v->notes, (size_t)at).text);
+    return at >= 0;
+}
+
 /* Reports how the job ended, which the file does not show. */
 static void report_end(struct client *c, uint64_t id, int fd)
 {
@@ -165,7 +176,9 @@ static void report_end(struct client *c, uint64_t id, int fd)
     if (v.rerun.id)
         subcommand_note("its latest run is job %s%" PRIu64 ", which has its own output",
                         id_prefix(""), v.rerun.id);
-    if (is_empty(fd))
+    bool has_log_error = report_note(&v, NOTE_TOPIC_LOG_ERROR);
+    bool follows_crash = report_note(&v, NOTE_TOPIC_HOST_CRASH);
+    if (is_empty(fd) && !has_log_error && !follows_crash)
         report(add_empty_notice, &v);
     job_view_done(&v);
 }

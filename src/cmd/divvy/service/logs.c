@@ -1,4 +1,5 @@
 /* `divvy service logs`: prints or follows the log files of a service's replicas. */
+#include "client/command/job_output.h"
 #include "cmd/divvy/service/verbs.h"
 
 #include <errno.h>
@@ -27,6 +28,7 @@ struct log_file {
 struct logs {
     struct verb_args args;
     bool follow, json;
+    uid_t owner;
     uint64_t lines;                      /* UINT64_MAX: all */
     uint64_t number;                     /* 0: all replicas */
     struct log_file files[ENDPOINT + 1]; /* by number */
@@ -141,6 +143,9 @@ static int print_logs(struct logs *l, const struct service_spec *spec, struct er
         char *path = n == ENDPOINT ? text_fmt("%s/%s.endpoint.log", dir, spec->name)
                                    : text_fmt("%s/%s.%u.log", dir, spec->name, n);
         l->files[n] = (struct log_file){ path, -1, TEXT_INIT };
+        bool is_likely_used = l->number || n <= spec->replicas;
+        if (is_likely_used && !job_output_responds(l->owner, path))
+            return err_set(e, -ETIMEDOUT, "the file system of %s does not respond", path);
     }
     int r = print_round(l, l->lines, e);
     if (r == 0 && !l->follow)
@@ -152,10 +157,11 @@ static int print_logs(struct logs *l, const struct service_spec *spec, struct er
     return r;
 }
 
-static int fetch_spec(const struct session *s, const struct verb_args *a, struct service_spec *ret)
+static int fetch_spec(const struct session *s, struct logs *l, struct service_spec *ret)
 {
     AUTO(service_call) struct service_call c = { 0 };
-    int status = service_call_fetch(&c, s, a->words[0], a->wait_us);
+    int status = service_call_fetch(&c, s, l->args.words[0], l->args.wait_us);
+    l->owner = c.view.uid;
     return status == STATUS_OK ? service_call_spec(&c, ret) : status;
 }
 
@@ -185,7 +191,7 @@ int service_verb_logs(struct session *s, int argc, char **argv)
         return subcommand_usage_error(s, "%s", e.text);
     if (dot)
         *dot = '\0';
-    int status = fetch_spec(s, &l.args, &spec);
+    int status = fetch_spec(s, &l, &spec);
     if (status == STATUS_OK && print_logs(&l, &spec, &e) < 0 && e.code != -EPIPE)
         status = subcommand_fail(s, &e);
     return status;

@@ -1,0 +1,22 @@
+/*
+ * file_probe.h - finds out whether a file can be read without hanging.
+ *
+ * A path of another user may lie on a file server that is down, and so may the memory behind
+ * /proc/PID/environ. O_NONBLOCK does not help there, so a child process tries first. It executes
+ * no program, so base/subprocess.h is not used.
+ *
+ *     if (!file_responds(path, 5000))
+ *         return err_set(e, -ETIMEDOUT, "the file system of %s does not respond", path);
+ */
+#ifndef DIVVY_BASE_FILE_PROBE_H
+#define DIVVY_BASE_FILE_PROBE_H
+
+#include <stdbool.h>
+
+/*
+ * False if looking the path up, or reading a byte of a regular file, takes longer than `wait_ms`. An
+ * error counts as a response. It leaves no child for the caller to reap.
+ */
+bool file_responds(const char *path, int wait_ms);
+
+#endif

@@ -1,0 +1,76 @@
+"""failing_mounts.py - FUSE mounts that stand in for an NFS server in trouble. They need the host's "FUSE mounts"."""
+
+import contextlib
+import ctypes
+import errno
+import os
+import pathlib
+import select
+import stat
+import struct
+import threading
+from collections.abc import Iterator
+
+MNT_DETACH = 2
+FORGET, GETATTR, SETATTR, OPEN, WRITE, RELEASE, FLUSH, INIT, INTERRUPT = 2, 3, 4, 14, 16, 18, 25, 26, 36
+REQUEST_HEADER_BYTES = 40
+
+
+@contextlib.contextmanager
+def _mounted(path: pathlib.Path, kind: int) -> Iterator[int]:
+    libc = ctypes.CDLL(None, use_errno=True)
+    with open("/dev/fuse", "r+b", buffering=0) as device:
+        options = f"fd={device.fileno()},rootmode={kind:o},user_id=0,group_id=0,allow_other"
+        if libc.mount(b"failing", bytes(path), b"fuse", 0, options.encode()) < 0:
+            raise OSError(ctypes.get_errno(), f"cannot mount {path}")
+        try:
+            yield device.fileno()
+        finally:
+            libc.umount2(bytes(path), MNT_DETACH)
+
+
+@contextlib.contextmanager
+def hung(directory: pathlib.Path) -> Iterator[None]:
+    """Every access to the directory blocks, because the mount has no server."""
+    with _mounted(directory, stat.S_IFDIR):
+        yield
+
+
+def _reply(opcode: int, body: bytes) -> tuple[int, bytes]:
+    """Returns an errno value and the reply's body, in the layouts of protocol 7.22."""
+    if opcode == INIT:
+        return 0, struct.pack("4I2HI", 7, 22, 0, 0, 0, 0, 4096)
+    if opcode in (GETATTR, SETATTR):
+        return 0, struct.pack("Q2I6Q10I", 0, 0, 0, 1, *[0] * 8, stat.S_IFREG | 0o666, 1, *[0] * 5)
+    if opcode == OPEN:
+        return 0, bytes(16)
+    if opcode == WRITE:
+        return 0, body[16:20] + bytes(4)
+    return {FLUSH: errno.EDQUOT, RELEASE: 0}.get(opcode, errno.ENOSYS), b""
+
+
+@contextlib.contextmanager
+def over_quota(file: pathlib.Path) -> Iterator[None]:
+    """Writes to the file succeed, but it stays empty, and closing it fails."""
+    done = threading.Event()
+
+    def serve(device: int) -> None:
+        while not done.is_set():
+            if not select.select([device], [], [], 0.05)[0]:
+                continue
+            with contextlib.suppress(FileNotFoundError):  # the caller was killed
+                request = os.read(device, 1 << 20)
+                opcode, unique = struct.unpack_from("=IQ", request, 4)
+                if opcode not in (FORGET, INTERRUPT):
+                    error, body = _reply(opcode, request[REQUEST_HEADER_BYTES:])
+                    os.write(device, struct.pack("IiQ", 16 + len(body), -error, unique) + body)
+
+    file.touch()
+    with _mounted(file, stat.S_IFREG) as device:
+        server = threading.Thread(target=serve, args=(device,))
+        server.start()
+        try:
+            yield
+        finally:
+            done.set()
+            server.join()
