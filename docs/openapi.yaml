@@ -1463,12 +1463,14 @@ components:
               gpu: {type: integer}
               uuid: {type: string}
               state: {$ref: "#/components/schemas/HealthState"}
-              cause: {type: string, nullable: true, description: "xid, ecc, remap_pending, remap_failed, recovery, hot, power, silent, gone, by_hand, unreported, fabric, sxid, retire_pending, cuda"}
+              cause: {type: string, nullable: true, description: "xid, ecc, remap_pending, remap_failed, recovery, hot, power, silent, gone, by_hand, unreported, fabric, sxid, retire_pending, cuda, quarantine, memory, stuck_job"}
               number: {type: integer, description: "The detail of the cause, as in an event: the XID, for example"}
               since_wall_us: {type: integer, nullable: true}
               reason: {type: string, nullable: true}
               cleared_by: {type: string, nullable: true, description: The minimum action that clears the state}
               takes_jobs: {type: boolean}
+              closed: {type: string, nullable: true, description: "Why a GPU of the queue accepts no jobs, if that is no fault"}
+              pool: {type: string}
               cuda:
                 type: object
                 nullable: true

@@ -642,7 +642,7 @@ static bool send_all_now(struct attach *a)
     return a->client >= 0;
 }
 
-/* The reads are bounded, because a process that could not be killed may still be writing. */
+/* The reads are bounded, because a process outside the job may have the stream and be writing. */
 void attach_save_output(struct attach *a, uint64_t job_id)
 {
     if (!a->resumable)

@@ -11,6 +11,8 @@
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "base/macros.h"
+#include "base/proc.h"
+#include "host/jobdir/stuck_file.h"
 #include "supervise/batch_script_source.h"
 #include "supervise/mps/clients.h"
 #include "supervise/exit_status.h"
@@ -19,7 +21,7 @@
 
 #define CLIENT_QUIT_US (5 * CLOCK_SECOND)
 #define OOM_CHECK_US (CLOCK_SECOND / 100) /* from the OOM event to the kernel's kill */
-#define CANNOT_KILL_US CLOCK_MINUTE
+#define STUCK_POLL_US CLOCK_SECOND
 /* Delays creating a batch job's attach socket, since very short jobs rarely need it. */
 #define LISTEN_DELAY_US (CLOCK_SECOND / 2)
 #define LINGER_US CLOCK_SECOND /* for helpers that exit after their program, such as tee */
@@ -192,12 +194,33 @@ static void send_next_signal(struct attempt *a, int64_t now_us)
         warn(a, a->ending.due_us);
 }
 
-static void give_up(struct attempt *a)
+/* Signals none. Prefers a process that is blocked to one that only waits to be reaped. */
+static bool note_survivor(void *user, pid_t pid)
 {
-    set_failure(a, EXIT_LOST, "a process of it could not be killed for 60 seconds");
-    log_line(LOG_ERROR, "job %" PRIu64 ".%" PRIu32 ": %s", a->spec->job_id, a->spec->attempt,
-             a->failure);
-    a->stage = STAGE_DONE;
+    pid_t *survivor = user;
+    struct proc_stat stat;
+    if (!*survivor || (proc_stat_of(pid, &stat) && stat.uninterruptible))
+        *survivor = pid;
+    return false;
+}
+
+static bool outlasts_sigkill(const struct attempt *a, int64_t now_us)
+{
+    bool was_killed = a->ending.killed_us && a->stage != STAGE_DONE;
+    return was_killed && now_us - a->ending.killed_us >= JOBDIR_STUCK_WRITE_US;
+}
+
+/* A file server may block the process for hours. It then ends like any other. */
+static void report_survivor(struct attempt *a, int64_t now_us)
+{
+    struct jobdir_stuck stuck = { .killed_boot_us = a->ending.killed_us };
+    struct job_exit so_far;
+    tree_signal_some(&a->tree, SIGKILL, note_survivor, &stuck.pid);
+    exit_status_of_job(&a->tasks[MAX_OF(a->first_failed, 0)].exit, 1, -1, a->stop, &so_far);
+    stuck.verdict = so_far.kind == EXIT_NONE ? JOB_FAILED : job_exit_final_state(&so_far);
+    (void)jobdir_write_stuck(a->dir, &stuck, NULL); /* the next poll tries again */
+    if (now_us - stuck.killed_boot_us >= JOBDIR_STUCK_AFTER_US)
+        a->ending.due_us = now_us + STUCK_POLL_US;
 }
 
 static void kill_remaining(struct attempt *a, int64_t now_us)
@@ -376,12 +399,12 @@ void attempt_tick(struct attempt *a, int64_t now_us)
         stops_time_limit(a);
     else if (a->stage == STAGE_LINGERING)
         stops_leftovers(a);
-    else if (a->ending.killed_us && now_us - a->ending.killed_us >= CANNOT_KILL_US)
-        give_up(a);
     else if (a->stage == STAGE_CLEANUP || (a->running == 0 && a->ending.signal == SIGKILL))
         kill_remaining(a, now_us);
     else
         send_next_signal(a, now_us);
+    if (outlasts_sigkill(a, now_us))
+        report_survivor(a, now_us);
 }
 
 /* ---- the tasks ---------------------------------------------------------- */

@@ -29,7 +29,7 @@ enum stage {
     STAGE_LINGERING,   /* the tasks have exited by themselves; other processes may follow them */
     STAGE_TERMINATING, /* sending SIGHUP or a warning signal, then SIGTERM, then SIGKILL */
     STAGE_CLEANUP,     /* all tasks have exited; killing remaining processes */
-    STAGE_DONE,        /* no process is left, or one cannot be killed */
+    STAGE_DONE,        /* no process is left */
 };
 
 struct attempt_task {

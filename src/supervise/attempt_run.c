@@ -183,8 +183,6 @@ static void fill_exit(struct attempt *a, struct jobdir_exit *x)
         t->exit.task = (int)i;
         if (a->failure_kind == EXIT_NOT_STARTED || a->failure_kind == EXIT_CANCELLED)
             t->exit.kind = a->failure_kind;
-        else if (t->running)
-            t->exit.kind = EXIT_LOST;
         else if (i >= attempt_own_tasks(a->spec)) /* srun reported the status of its steps */
             t->exit.kind = EXIT_CODE;
         x->tasks[i] = t->exit;
@@ -242,12 +240,12 @@ static int finish(struct attempt *a, bool ran, struct err *e)
         attempt_add_note(a, snapshot_note, JOB_NOTE_ADVICE);
     frozen_job_finish(a);
     KILLPOINT(SUPERVISE_OVER);
-    if (ran && a->failure_kind != EXIT_LOST)
+    if (ran)
         container_remove(a->spec, &a->tree);
     if (a->gpus_limited)
         a->tree.kept = gpu_memory_limits_clear(a->spec, &a->tree.cgroup) < 0;
     session_close(&a->session);
-    if (ran && a->failure_kind != EXIT_LOST)
+    if (ran)
         shm_cleanup_after_attempt(a->spec, a->started.wall_us);
     if (ran)
         attach_save_output(&a->attach, a->spec->job_id);

@@ -91,11 +91,13 @@ void untimed_reservation_refresh(struct sched *s, const struct inventory *inv)
 
 /*
  * Gives an unlimited job a distant end. The longer it has run, the longer it is expected to
- * continue. A replica is not expected to end at all.
+ * continue. A replica is not expected to end at all, nor is a job that has left the scheduler.
  */
 static void bound_hold(const struct sched *s, struct holder *h, int64_t now_us)
 {
-    if (h->kind == HOLDER_JOB && h->until_boot_us == 0 && !replica_stays(s, h->job_id))
+    if (h->kind != HOLDER_JOB || h->until_boot_us)
+        return;
+    if (entries_get(&s->entries, h->job_id) && !replica_stays(s, h->job_id))
         h->until_boot_us = now_us + FAR_US + (now_us - h->since_boot_us);
 }
 

@@ -6,6 +6,8 @@
 
 #define LARGE_BYTES (UINT64_C(2) << 30)
 #define LARGE_PARTS 10
+/* The most memory that the driver itself uses on an empty slice, in any generation. */
+#define SLICE_OWN_BYTES (UINT64_C(512) << 20)
 #define BUSY_PERCENT 10
 #define BUSY_US (30 * CLOCK_SECOND)
 /* The GPU's load is an average, so it includes a job that has just ended. */
@@ -46,6 +48,16 @@ uint64_t outside_gpu_used_bytes(const struct gpu *c)
     return MAX_OF(sum, beyond(c->mem_used_bytes, c->gpu_model.reserved_bytes));
 }
 
+uint64_t outside_slice_unlisted_bytes(const struct gpu *c, const struct slice *s)
+{
+    if (!s->mem_known || gpu_memory_is_ram(c) || s->mem_used_bytes <= SLICE_OWN_BYTES)
+        return 0;
+    for (size_t i = 0; i < c->process_count; i++)
+        if (c->processes[i].gi == s->gi || c->processes[i].gi == NOT_AN_INSTANCE)
+            return 0;
+    return s->mem_used_bytes;
+}
+
 static struct listing read_list(const struct gpu *c, const enum outside_role *roles)
 {
     struct listing l = { .computes = false };
@@ -72,7 +84,7 @@ static bool unlisted_may_be_inside(const struct gpu *c, const struct outside_sam
 {
     if (s->owns_unlisted || l->inside_unsized)
         return true;
-    if (!s->has_jobs)
+    if (!s->has_jobs || s->jobs_exited)
         return false;
     return gpu_memory_attributable(c) || !l->has_inside;
 }
@@ -89,9 +101,10 @@ static void update_unlisted(struct outside_use *u, const struct gpu *c,
     }
     /*
      * A process that exits between the driver's two answers looks like unlisted memory, so a rise
-     * must last for two snapshots. That of a process without a size is expected.
+     * must last for two snapshots. That of a process without a size is expected, and after a job
+     * the next one would start before the second snapshot.
      */
-    bool at_once = !u->sampled_us || (l->computes && !l->compute_bytes);
+    bool at_once = !u->sampled_us || s->jobs_exited || (l->computes && !l->compute_bytes);
     u->unlisted_bytes = at_once ? unexplained : MIN_OF(unexplained, u->unexplained_bytes);
     u->unexplained_bytes = unexplained;
 }
@@ -117,22 +130,15 @@ static void update_busy(struct outside_use *u, const struct gpu *c, const struct
     u->busy = u->busy_us && s->now_us - u->busy_us < BUSY_US;
 }
 
-/* Where every process is listed, other memory has leaked, and a reset needs the GPU free. */
-static bool has_large_user(const struct outside_use *u, const struct gpu *c,
-                           const struct listing *l)
-{
-    if (gpu_memory_attributable(c) && !l->computes)
-        return false;
-    return outside_is_large(u->bytes - l->tolerated_bytes, c->mem_total_bytes);
-}
-
 void outside_use_update(struct outside_use *u, const struct gpu *c, const struct outside_sample *s)
 {
     struct listing l = read_list(c, s->roles);
     update_unlisted(u, c, s, &l);
     u->bytes = l.tolerated_bytes + l.compute_bytes + u->unlisted_bytes;
     u->computes = l.computes;
-    u->large = has_large_user(u, c, &l);
+    if (!u->large)
+        u->large_since_us = s->now_us;
+    u->large = outside_is_large(u->bytes - l.tolerated_bytes, c->mem_total_bytes);
     update_busy(u, c, s, &l);
     u->sampled_us = s->now_us;
 }

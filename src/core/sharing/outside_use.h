@@ -3,7 +3,7 @@
  *
  * The GPU's own figure for used memory decides, because the process list may omit other containers
  * and Windows, or have no sizes. The list only says whose the memory is. GPUs whose memory Linux
- * manages count their page cache as used, so there the list decides. Not for MIG. Does no I/O.
+ * manages count their page cache as used, so there the list decides. Does no I/O.
  *
  *     outside_use_update(&use, &gpu, &sample);    // with each snapshot
  *     if (outside_verdict(&use) == OUTSIDE_LEAVES_GPU) …
@@ -25,6 +25,7 @@ struct outside_sample {
     bool has_jobs;
     bool owns_unlisted; /* a lease, or a job under the shim, which counts its managed memory */
     int64_t now_us;
+    bool jobs_exited; /* the processes of all its jobs had exited before the snapshot */
 };
 
 /* All zero before the first snapshot. */
@@ -33,18 +34,26 @@ struct outside_use {
     uint64_t unlisted_bytes; /* the part that the process list does not explain */
     bool computes;           /* there is a process of ROLE_COMPUTE */
     bool busy;               /* such a process had 10% load within the last 30 seconds */
-    bool large;              /* see outside_is_large; without tolerated processes, and leaks */
+    bool large;              /* see outside_is_large; without tolerated processes */
+    int64_t large_since_us;  /* the first snapshot in a row with `large` */
     /* For the next update: */
     uint64_t unexplained_bytes;
     int64_t sampled_us, held_us, busy_us;
 };
 
+/* Not for a GPU in MIG mode. */
 void outside_use_update(struct outside_use *u, const struct gpu *c, const struct outside_sample *s);
 
 /* The memory in use by everything on the GPU. */
 uint64_t outside_gpu_used_bytes(const struct gpu *c);
 /* True for more than both 2 GiB and a tenth of the GPU. */
 bool outside_is_large(uint64_t bytes, uint64_t gpu_bytes);
+
+/*
+ * The memory in use in the slice's GPU instance, if the driver lists no process there and it is more
+ * than the driver's own. Otherwise 0.
+ */
+uint64_t outside_slice_unlisted_bytes(const struct gpu *c, const struct slice *s);
 
 enum outside_verdict {
     OUTSIDE_LEAVES_GPU = 0, /* a job can have the whole GPU */

@@ -19,6 +19,7 @@
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/jobs/stop.h"
+#include "daemon/jobs/stuck.h"
 #include "host/jobdir/pytorch_hook.h"
 #include "daemon/gpus/fault_quarantine.h"
 #include "daemon/jobs/notes/notes.h"
@@ -221,7 +222,8 @@ static void take_vanished(struct job *j, int dir, const char *why)
             job_stop_log(j, STOP_SUPERVISOR_LOST, &lost);
     }
     if (dir >= 0 && !orphans_clear(j, dir)) {
-        j->daemon->poll_soon = true;
+        stuck_check(j, dir, now.boot_us);
+        j->daemon->poll_soon |= !job_is_stuck(j);
         return;
     }
     take_exit(j, &x, JOB_EV_VANISHED);
@@ -234,14 +236,12 @@ static void quarantine_place(struct job *j, const char *why)
     auto_free char *words = text_fmt("#%s: %s", job_label(&j->facts).text, why);
     for (size_t i = 0; i < p->count; i++)
         if (i == 0 || strcmp(p->items[i].gpu_uuid, p->items[i - 1].gpu_uuid) != 0)
-            gpus_quarantine_for_fault(j->daemon, p->items[i].gpu_uuid, words);
+            gpus_quarantine_for_fault(j->daemon, p->items[i].gpu_uuid, QUARANTINE_SCRIPT, words);
 }
 
-/* Quarantines the job's GPUs if it was lost or its prolog or epilog failed. */
+/* Quarantines the job's GPUs if its prolog or epilog failed. */
 static void quarantine_after_exit(struct job *j, const struct jobdir_exit *x)
 {
-    if (x->job.kind == EXIT_LOST)
-        quarantine_place(j, x->job.text);
     if (x->prolog[0])
         quarantine_place(j, x->prolog);
     if (x->epilog[0])
@@ -269,6 +269,7 @@ static void take_end(struct job *j, int dir)
         return;
     }
     KILLPOINT(EXIT_READ);
+    stuck_check(j, dir, x.job.ended_boot_us); /* divvyd may have been down meanwhile */
     log_own_stops(j, &x);
     if (x.job.kind == EXIT_INTERRUPTED)
         systemd_units_suspect_shutdown(j->daemon);
@@ -377,6 +378,7 @@ void attempt_reconcile(struct job *j)
         break;
     case JOBDIR_STARTED_ALIVE:
         take_started(j, dir);
+        stuck_check(j, dir, clock_now().boot_us);
         if (a->stop || a->limit)
             job_defer_action(j);
         break;

@@ -1,4 +1,4 @@
-/* Between jobs: checks that GPU memory was freed, and restores changed GPU settings. */
+/* Between jobs: waits for GPU memory to be freed, and restores changed GPU settings. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -9,19 +9,13 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
-#include "core/gpu/gpu_address.h"
 #include "daemon/gpus/fault_quarantine.h"
 
 #define SETTINGS (KNOWN_COMPUTE_MODE | KNOWN_APP_CLOCKS)
 /* The driver frees memory shortly after a process exits. */
 #define MEMORY_WAIT_US (5 * CLOCK_SECOND)
-#define SNAPSHOT_WAIT_US (30 * CLOCK_SECOND) /* for a snapshot that was taken after that time */
 #define RESTORE_WAIT_US (30 * CLOCK_SECOND)
-/* Most memory that the driver itself uses on an empty slice or GPU, in any generation or mode. */
-#define SLICE_OWN_BYTES (UINT64_C(512) << 20)
-#define GPU_OWN_BYTES (UINT64_C(1536) << 20)
 #define COMPUTE_PROHIBITED 2u
-#define SLACK_BYTES (UINT64_C(256) << 20) /* allowed above the idle baseline */
 
 static bool is_on(const struct job *j, const char *uuid)
 {
@@ -79,74 +73,64 @@ static void learn_settings(struct daemon *d, struct gpu_record *m)
     m->row.settings_known = known;
 }
 
+static void send_restore(struct daemon *d, struct gpu_record *m, unsigned int differ, bool unlock)
+{
+    struct err e = ERR_INIT;
+    struct driver_restore r = { .known = differ, .settings = m->row.settings, .unlock = unlock };
+    memcpy(r.uuid, m->row.uuid, sizeof r.uuid);
+    if (driver_workers_restore(gpus_driver_workers(d), &r, &e) == 0)
+        m->restore_boot_us = clock_now().boot_us;
+    else
+        d->poll_soon = true; /* the `act` worker is restarting */
+}
+
+/* The quarantine ends once the settings are back, whoever has restored them. */
+static void retry_restore(struct daemon *d, struct gpu_record *m)
+{
+    int64_t now_us = clock_now().boot_us;
+    if (!differing(m)) {
+        gpus_end_quarantine(d, m);
+    } else if (now_us >= m->restore_retry_us && !d->config.between.keep_settings) {
+        m->restore_retry_us = now_us + RESTORE_WAIT_US;
+        send_restore(d, m, differing(m), false);
+    }
+}
+
 void gpu_cleanup_record_baseline(struct daemon *d)
 {
     for (size_t i = 0; i < gpus_count(d); i++) {
         struct gpu_record *m = gpus_at(d, i);
-        const struct gpu *c = &m->last;
-        if (!m->present || c->health != GPU_OK || m->row.quarantine[0] || m->restore_boot_us ||
+        if (!m->present || m->last.health != GPU_OK || m->restore_boot_us ||
             has_job(d, m->row.uuid, NULL))
             continue;
-        learn_settings(d, m);
-        if (c->mig_now || c->process_count || !(c->known & KNOWN_MEMORY))
-            continue;
-        m->idle_used_bytes = c->mem_used_bytes;
-        m->idle_known = true;
+        if (!m->row.quarantine[0])
+            learn_settings(d, m);
+        else if (m->row.quarantine_cause == QUARANTINE_SETTINGS && gpus_is_working(m))
+            retry_restore(d, m);
     }
 }
 
 /* ---- memory ---- */
 
-static uint64_t left_on_gpu(const struct gpu_record *m)
+/* Would memory that the job may have left keep the next one off this allocation? */
+static bool has_memory_left(const struct job *j, const struct gpu_record *m,
+                            const struct placement_item *item)
 {
-    const struct gpu *c = &m->last;
-    uint64_t own = m->idle_known ? m->idle_used_bytes + SLACK_BYTES : GPU_OWN_BYTES;
-    uint64_t reserved;
-    if (!telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, &reserved) && own < GPU_OWN_BYTES)
-        own = GPU_OWN_BYTES; /* the older query counts the driver's reserve as used */
-    /* The slices that a benchmark leaves behind use memory of their own. */
-    bool told = c->known & KNOWN_MEMORY && gpu_memory_attributable(c) && !c->mig_now;
-    return told && !c->process_count && c->mem_used_bytes > own ? c->mem_used_bytes : 0;
+    const struct outside_use *use = &m->outside;
+    if (item->kind != ALLOCATION_SLICE)
+        return use->large && !use->computes && use->large_since_us >= j->attempt->exit_seen_boot_us;
+    const struct slice *s = gpu_slice(&m->last, item->gi, item->ci);
+    return s && s->full && outside_slice_unlisted_bytes(&m->last, s);
 }
 
-/* Memory belongs to the GPU instance, so any other process in it may be using it. */
-static uint64_t left_on_slice(const struct gpu_record *m, const struct placement_item *item)
-{
-    const struct gpu *c = &m->last;
-    const struct slice *s = gpu_slice(c, item->gi, item->ci);
-    if (!s || !s->mem_known || !gpu_memory_attributable(c) || !s->full)
-        return 0;
-    for (size_t i = 0; i < c->process_count; i++)
-        if (c->processes[i].gi == item->gi)
-            return 0;
-    return s->mem_used_bytes > SLICE_OWN_BYTES ? s->mem_used_bytes : 0;
-}
-
-/*
- * Returns true while memory without a process may still be freed; later, quarantines the GPU. That
- * needs a late snapshot of this GPU: an early one can show the memory of the exiting process.
- */
-static bool memory_waits(struct job *j, int64_t waited_us)
+/* Without this wait, reservations would move for a moment. Later, the memory closes its place. */
+static bool memory_waits(const struct job *j, int64_t waited_us)
 {
     const struct placement *p = &j->attempt->place;
-    for (size_t i = 0; i < p->count; i++) {
-        const struct placement_item *item = &p->items[i];
-        const struct gpu_record *m = gpus_find(j->daemon, item->gpu_uuid);
-        if (!m || !m->present || m->silent || m->last.health != GPU_OK)
-            continue;
-        uint64_t left = item->kind != ALLOCATION_SLICE ? left_on_gpu(m) : left_on_slice(m, item);
-        bool is_late = m->last_boot_us - j->attempt->exit_seen_boot_us >= MEMORY_WAIT_US;
-        if (left && !is_late && waited_us < SNAPSHOT_WAIT_US)
+    for (size_t i = 0; waited_us < MEMORY_WAIT_US && i < p->count; i++) {
+        const struct gpu_record *m = gpus_find(j->daemon, p->items[i].gpu_uuid);
+        if (m && m->present && gpus_is_working(m) && has_memory_left(j, m, &p->items[i]))
             return true;
-        if (!left || !is_late)
-            continue;
-        AUTO(text) struct text why = TEXT_INIT;
-        text_addf(&why, "#%s is gone, and ", job_label(&j->facts).text);
-        allocation_add_text(&why, &item->part);
-        text_add(&why, " has ");
-        text_add_size(&why, left);
-        text_add(&why, " in use by no process; a GPU reset frees it");
-        gpus_quarantine_for_fault(j->daemon, item->gpu_uuid, why.buf);
     }
     return false;
 }
@@ -165,19 +149,13 @@ static bool may_have_locked(const struct job *j, const char *uuid)
 
 static void ask_restore(struct job *j, struct gpu_record *m, unsigned int differ, bool unlock)
 {
-    struct err e = ERR_INIT;
-    struct driver_restore r = { .known = differ, .settings = m->row.settings, .unlock = unlock };
-    memcpy(r.uuid, m->row.uuid, sizeof r.uuid);
     if (differ)
         log_line(LOG_NOTE, "#%" PRIu64 " changed a setting of gpu%u (%s); restoring it", j->id,
                  m->row.ordinal,
                  differ == SETTINGS             ? "compute mode and application clocks"
                  : differ == KNOWN_COMPUTE_MODE ? "compute mode"
                                                 : "application clocks");
-    if (driver_workers_restore(gpus_driver_workers(j->daemon), &r, &e) == 0)
-        m->restore_boot_us = clock_now().boot_us;
-    else
-        j->daemon->poll_soon = true; /* the `act` worker is restarting */
+    send_restore(j->daemon, m, differ, unlock);
 }
 
 static bool settings_wait(struct job *j, int64_t waited_us)
@@ -199,7 +177,7 @@ static bool settings_wait(struct job *j, int64_t waited_us)
             auto_free char *why =
                 text_fmt("#%s changed its clocks or compute mode, and they could not be restored",
                          job_label(&j->facts).text);
-            gpus_quarantine_for_fault(d, m->row.uuid, why);
+            gpus_quarantine_for_fault(d, m->row.uuid, QUARANTINE_SETTINGS, why);
             continue;
         }
         waits = true;
@@ -271,7 +249,7 @@ void gpu_cleanup_on_restored(struct daemon *d, int code, const struct driver_res
         mark_unlocked(d, m->row.uuid);
     } else if (code < 0) {
         auto_free char *words = text_fmt("cleanup after a job: %s", why->text);
-        gpus_quarantine_for_fault(d, what->uuid, words);
+        gpus_quarantine_for_fault(d, what->uuid, QUARANTINE_SETTINGS, words);
     } else {
         take_restored(d, m, what);
     }

@@ -8,9 +8,10 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/jobs/jobs.h"
 #include "host/cgroup/env_tracking.h"
+#include "host/jobdir/stuck_file.h"
 
 /* As in any stop: SIGTERM once, then 0 (no signal) while they may save their work, then SIGKILL. */
-static int next_signal(struct job *j)
+static int next_signal(struct job *j, int dir)
 {
     struct attempt *a = j->attempt;
     int64_t now_us = clock_now().boot_us;
@@ -18,6 +19,10 @@ static int next_signal(struct job *j)
         a->orphans_kill_boot_us = now_us + j->daemon->config.kill_wait_us;
         return SIGTERM;
     }
+    struct jobdir_stuck stuck = { .killed_boot_us = a->orphans_kill_boot_us, .verdict = JOB_LOST };
+    bool is_late = now_us - stuck.killed_boot_us >= JOBDIR_STUCK_WRITE_US;
+    if (is_late && !jobdir_read_stuck(dir, &stuck))
+        (void)jobdir_write_stuck(dir, &stuck, NULL); /* the next poll tries again */
     return now_us < a->orphans_kill_boot_us ? 0 : SIGKILL;
 }
 
@@ -41,9 +46,9 @@ bool orphans_clear(struct job *j, int dir)
         return true;
     bool coming = !docker_cleanup_poll(j, dir); /* a late container starts outside our cgroups */
     if (!s.cgroup || cgroup_open(&d->cgroup_host, s.cgroup, name, &c, NULL) < 0)
-        return env_tracking_signal(d->paths.root, name, next_signal(j), NULL) <= 0 && !coming;
+        return env_tracking_signal(d->paths.root, name, next_signal(j, dir), NULL) <= 0 && !coming;
     if (cgroup_populated(&c, NULL) > 0) {
-        signal_cgroup(&c, s.task_count, next_signal(j));
+        signal_cgroup(&c, s.task_count, next_signal(j, dir));
         return false;
     }
     if (coming)

@@ -6,6 +6,7 @@
 #include "daemon/attempts/recall_failure.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
+#include "daemon/jobs/stuck.h"
 #include "daemon/jobs/unknown_result.h"
 #include "daemon/store/backup.h"
 
@@ -46,6 +47,8 @@ void attempts_sweep(struct daemon *d)
                 job_stop_restore(j);
             recover_cancellation(j);
             attempt_reconcile(j);
+            if (job_is_stuck(j))
+                continue;
             if (j->attempt && j->state == JOB_ENDING && !j->attempt->exit_seen_boot_us) {
                 j->attempt->stop = true; /* the previous divvyd's request may be lost */
                 job_defer_action(j);

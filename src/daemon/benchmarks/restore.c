@@ -60,6 +60,7 @@ static void return_loan(struct daemon *d, const struct benchmark *b, struct gpu_
 {
     struct err e = ERR_INIT;
     auto_free char *why = text_dup(m->row.quarantine);
+    enum quarantine_cause cause = m->row.quarantine_cause;
     int pool = m->row.pool == b->pool ? -1 : (int)b->pool;
     int mode = m->row.mode == b->mode ? -1 : (int)b->mode;
     if (gpus_set_pool_and_mode(d, m->row.ordinal, pool, mode, &e) < 0)
@@ -67,7 +68,7 @@ static void return_loan(struct daemon *d, const struct benchmark *b, struct gpu_
     if (strstr(why, GPU_LOAN_MARK))
         gpus_end_quarantine(d, m);
     else
-        gpus_quarantine(d, m->row.uuid, why);
+        gpus_quarantine(d, m->row.uuid, cause, why);
 }
 
 static void release(struct daemon *d, struct benchmark *b)

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/stuck.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/store/key_value.h"
 
@@ -277,10 +278,26 @@ static bool accepts_jobs(struct daemon *d, uint32_t ordinal)
     return c && (inventory_gpu_closed(c) == GPU_OPEN || inventory_gpu_closed(c) == CLOSED_MODE);
 }
 
-static bool has_closed_gpu(struct daemon *d, const struct booking *b)
+static bool has_stuck_job(const struct daemon *d, const struct placement_item *booked)
+{
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        const struct job *j = jobs_active(d, i);
+        for (size_t k = 0; job_is_stuck(j) && k < j->attempt->place.count; k++)
+            if (allocation_conflicts(&j->attempt->place.items[k].part, &booked->part))
+                return true;
+    }
+    return false;
+}
+
+static bool is_usable(struct daemon *d, const struct placement_item *booked)
+{
+    return accepts_jobs(d, booked->ordinal) && !has_stuck_job(d, booked);
+}
+
+static bool has_unusable_item(struct daemon *d, const struct booking *b)
 {
     for (size_t i = 0; i < b->place.count; i++)
-        if (b->states[i] != BOOKED_RELEASED && !accepts_jobs(d, b->place.items[i].ordinal))
+        if (b->states[i] != BOOKED_RELEASED && !is_usable(d, &b->place.items[i]))
             return true;
     return false;
 }
@@ -291,7 +308,7 @@ static bool is_tied_by_job(struct daemon *d, const struct booking *b)
     for (size_t i = 0; b->begun_wall_us && i < jobs_active_count(d); i++) {
         const struct job *j = jobs_active(d, i);
         const struct placement *p = &j->attempt->place;
-        if (j->booking == b->id && booking_placement_contains(&b->place, p) &&
+        if (j->booking == b->id && !job_is_stuck(j) && booking_placement_contains(&b->place, p) &&
             accepts_jobs(d, p->items[0].ordinal))
             return true;
     }
@@ -347,7 +364,7 @@ static void check_placement(struct daemon *d, struct booking *b, struct now now)
 {
     struct booking_watch *w = booking_watch_of(d, b);
     bool at_risk = booking_count_in_state(b, BOOKED_USED)
-                       ? has_closed_gpu(d, b)
+                       ? has_unusable_item(d, b)
                        : !sched_booking_is_possible(d->sched, gpus_current_inventory(d), b, now);
     if (at_risk && (!w->at_risk || now.boot_us >= w->move_boot_us)) {
         w->move_boot_us = now.boot_us + MOVE_RETRY_US;

@@ -9,10 +9,11 @@ static bool is_news(const struct gpu_record *m)
     return m->last.health == GPU_OK && !m->row.quarantine[0];
 }
 
-void gpus_quarantine_for_fault(struct daemon *d, const char *uuid, const char *why)
+void gpus_quarantine_for_fault(struct daemon *d, const char *uuid, enum quarantine_cause cause,
+                               const char *why)
 {
     const struct gpu_record *m = gpus_find(d, uuid);
     if (m && is_news(m))
         notify_quarantine(d->notify, m->row.ordinal, why);
-    gpus_quarantine(d, uuid, why);
+    gpus_quarantine(d, uuid, cause, why);
 }

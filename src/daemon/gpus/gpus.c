@@ -345,10 +345,24 @@ static void recall_placements(const struct daemon *d, struct gpu *c)
     gpu_sort_slices(c);
 }
 
-/* Is it quarantined only because a step met it unresponsive? The text alone survives a restart. */
-static bool awaits_answer(const struct gpu_record *m)
+/*
+ * After a failed change, the next snapshot shows what the GPU has, and jobs are planned from that.
+ * Another scheduler or a VM, however, expects what was there before.
+ */
+static bool ends_with_snapshot(const struct gpu_row *row, enum quarantine_cause cause)
 {
-    return text_starts(m->row.quarantine, APPLY_TEXT_UNKNOWN);
+    bool serves_others = row->pool != POOL_QUEUE && row->pool != POOL_OFF;
+    return cause == QUARANTINE_UNKNOWN_STEP || (cause == QUARANTINE_ROLLBACK && !serves_others);
+}
+
+static bool is_passing(const struct gpu_row *row, enum quarantine_cause cause)
+{
+    return cause == QUARANTINE_SETTINGS || ends_with_snapshot(row, cause);
+}
+
+bool gpus_quarantine_is_passing(const struct gpu_record *m)
+{
+    return is_passing(&m->row, m->row.quarantine_cause);
 }
 
 /* Stores one GPU's snapshot, unless it predates our last change to that GPU. */
@@ -365,7 +379,7 @@ static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
         driver_workers_refresh(&d->gpus->children);
         return;
     }
-    if (!m->silent && c->health == GPU_OK && awaits_answer(m))
+    if (!m->silent && c->health == GPU_OK && ends_with_snapshot(&m->row, m->row.quarantine_cause))
         gpus_end_quarantine(d, m);
     m->quarantine_stays |= m->row.quarantine[0] && !m->silent && c->health == GPU_OK;
     c->xid_last = m->last.xid_last; /* not part of a snapshot */
@@ -527,9 +541,12 @@ void gpus_end_quarantine(struct daemon *d, struct gpu_record *m)
     struct err e = ERR_INIT;
     log_line(LOG_NOTE, "gpu%u accepts jobs again", m->row.ordinal);
     m->row.quarantine[0] = '\0';
+    m->row.quarantine_cause = QUARANTINE_OTHER;
     m->quarantine_stays = false;
+    d->gpus->stale = d->schedule = true;
     if (commit_begin_write(d))
-        log_write_error(store_set_gpu_quarantine(d->store, m->row.uuid, "", &e), &e);
+        log_write_error(store_set_gpu_quarantine(d->store, m->row.uuid, QUARANTINE_OTHER, "", &e),
+                        &e);
 }
 
 void gpus_set_unresponsive(struct daemon *d, const struct driver_skip *gpu, bool silent)
@@ -552,7 +569,8 @@ void gpus_set_unresponsive(struct daemon *d, const struct driver_skip *gpu, bool
     gpus_changed(d);
 }
 
-void gpus_quarantine(struct daemon *d, const char *uuid, const char *why)
+void gpus_quarantine(struct daemon *d, const char *uuid, enum quarantine_cause cause,
+                     const char *why)
 {
     struct err e = ERR_INIT;
     struct gpu_record *m = gpus_find(d, uuid);
@@ -560,12 +578,15 @@ void gpus_quarantine(struct daemon *d, const char *uuid, const char *why)
     text_fit(cut, sizeof cut, why);
     if (!m || strcmp(m->row.quarantine, cut) == 0)
         return; /* already quarantined for this reason */
+    if (m->row.quarantine[0] && !gpus_quarantine_is_passing(m) && is_passing(&m->row, cause))
+        return;
     memcpy(m->row.quarantine, cut, sizeof cut);
+    m->row.quarantine_cause = cause;
     log_line(LOG_ERROR, "gpu%u is quarantined: %s", m->row.ordinal, why);
     gpu_log(d, (struct gpu_log_entry){ GPU_LOG_MAINTENANCE, m->row.ordinal },
             "The GPU was quarantined: %s", cut);
     if (commit_begin_write(d))
-        log_write_error(store_set_gpu_quarantine(d->store, uuid, m->row.quarantine, &e), &e);
+        log_write_error(store_set_gpu_quarantine(d->store, uuid, cause, cut, &e), &e);
     d->gpus->stale = true;
 }
 

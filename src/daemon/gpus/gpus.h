@@ -57,9 +57,8 @@ struct gpu_record {
     int64_t changed_boot_us; /* when the last step completed; older snapshots are ignored */
     int64_t idle_since_boot_us; /* 0: it has a holder */
     bool was_held;              /* had a holder since this divvyd started */
-    bool idle_known;            /* idle_used_bytes is valid */
-    uint64_t idle_used_bytes;   /* memory in use when it had no processes */
     int64_t restore_boot_us;    /* when a settings restore was requested; 0: none pending */
+    int64_t restore_retry_us;   /* when a restore that has failed is tried again */
     bool share_limits_enforced; /* the driver enforces cgroup memory limits; probed by sharing/ */
     struct gpu_lock lock;       /* held while the GPU is in pool queue */
     bool lock_denied;           /* this private instance may not take it, and runs without */
@@ -152,7 +151,11 @@ void gpus_complete_uuid(const struct daemon *d, const char *bus_id, char uuid[GP
 /* The database row of an existing slice, or NULL. */
 struct slice_row *gpus_slice(const struct daemon *d, const char *uuid, uint32_t gi, uint32_t ci);
 int gpus_set_pool_and_mode(struct daemon *d, uint32_t ordinal, int pool, int mode, struct err *e);
-void gpus_quarantine(struct daemon *d, const char *uuid, const char *why);
+/* A quarantine that needs an operator is not replaced by one that ends by itself. */
+void gpus_quarantine(struct daemon *d, const char *uuid, enum quarantine_cause cause,
+                     const char *why);
+/* Does the GPU's quarantine end without an operator? */
+bool gpus_quarantine_is_passing(const struct gpu_record *m);
 /* Returns a quarantined GPU to service. */
 void gpus_end_quarantine(struct daemon *d, struct gpu_record *m);
 /* For a GPU that cannot be reset: stops changing its MIG mode for jobs until the next reboot. */

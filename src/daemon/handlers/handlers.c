@@ -10,6 +10,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/filter/filter.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/stuck.h"
 #include "daemon/jobs/notes/task_record.h"
 #include "daemon/jobs/paused.h"
 #include "daemon/layouts/layouts.h"
@@ -181,6 +182,9 @@ int handlers_view_why(struct daemon *d, uint64_t id, bool is_for_owner, struct w
                                        where.len ? " on " : "", where.buf, view.reason ? ": " : "",
                                        view.reason ? view.reason : "");
     ret->summary = handlers_scratch_copy(d, summary);
+    if (j && job_is_stuck(j))
+        why_view_add(ret, "waits for", "%s, usually by a file server or the GPU driver",
+                     j->attempt->stuck_text);
     return 0;
 }
 

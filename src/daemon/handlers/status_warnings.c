@@ -26,6 +26,7 @@
 #include "daemon/jobs/readmission.h"
 #include "daemon/jobs/host_crash.h"
 #include "daemon/jobs/start_retries.h"
+#include "daemon/jobs/stuck.h"
 
 static void add_disk_warning(const struct daemon *d, struct config_warnings *ret)
 {
@@ -86,6 +87,7 @@ void status_warnings_collect(const struct daemon *d, const struct api_caller *wh
     blockers_add_warnings(d, ret);
     outside_users_add_warnings(d, ret);
     health_add_warnings(d, ret);
+    stuck_add_warnings(d, ret);
     services_add_warnings(d, ret);
     bookings_add_warnings(d, ret);
     start_retries_add_warnings(d, who, ret);

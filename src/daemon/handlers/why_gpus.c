@@ -7,6 +7,7 @@
 #include "core/gpu/unmanaged/unmanaged_process.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/stuck.h"
 #include "daemon/users/users.h"
 #include "core/gpu/gpu_address.h"
 #include "core/job/job_json.h"
@@ -108,6 +109,17 @@ __attribute__((format(printf, 2, 3))) static void add_words(struct reason *r, co
     reason_add(r, &c);
 }
 
+static void add_stuck_jobs(const struct daemon *d, const struct inventory_gpu *c, struct reason *r)
+{
+    const struct inventory_allocation *p;
+    for (size_t at = 0; (p = inventory_allocation(c, at)); at++) {
+        const struct job *j = stuck_job_of(d, &p->holder);
+        if (j)
+            add_words(r, "#%s is ending, but %s", job_label(&j->facts).text,
+                      j->attempt->stuck_text);
+    }
+}
+
 static void add_closed(struct reason *r, const struct inventory_gpu *c, enum gpu_closed_reason why)
 {
     if (why == CLOSED_POOL)
@@ -178,6 +190,7 @@ static void why_gpu(struct daemon *d, const struct inventory_gpu *c, struct now 
         add_closed(&r, c, why);
     add_booking(d, c, &r, now);
     add_holders(d, c, &r, now, v);
+    add_stuck_jobs(d, c, &r);
     for (size_t i = 0; i < c->gpu.slice_count && !c->quarantined; i++)
         add_unhealthy_slice(&r, c, i);
     if (c->in_the_way[0])

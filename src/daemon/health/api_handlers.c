@@ -5,6 +5,7 @@
 #include "core/proto/health_request.h"
 #include "daemon/api/route.h"
 #include "base/log.h"
+#include "daemon/health/closures.h"
 #include "daemon/health/internal.h"
 #include "daemon/users/users.h"
 #include "core/proto/health_request.h"
@@ -107,6 +108,7 @@ static json_t *gpu_health_to_json(struct daemon *d, const struct gpu_record *m)
     json_put_bool(j, "asks", p->needs_decision);
     json_put_text(j, "trouble", p->reset_error[0] ? p->reset_error : NULL);
     json_put(j, "slices", slices_to_json(p, &m->last));
+    closures_put_json(d, m, j);
     if (store_each_fault_of(d->store, m->row.uuid, EVENTS_SHOWN, add_event, &events, &e) < 0)
         log_line(LOG_ERROR, "cannot read GPU faults from the database: %s", e.text);
     json_put(j, "events", events.list);

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "core/gpu/unmanaged/unmanaged_process.h"
+#include "core/sharing/unlisted_holder.h"
 #include "daemon/health/internal.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/events/gpu_log.h"
@@ -29,7 +30,8 @@ static bool is_empty(struct daemon *d, const struct inventory_gpu *c)
 {
     if (unmanaged_process_on(&c->gpu, NULL))
         return false;
-    return c->pool == POOL_QUEUE && inventory_gpu_free(c) && !c->reserved[0] && !loses_slices(c) &&
+    bool is_idle = inventory_gpu_free(c) || unlisted_is_only_holder(c); /* a reset may free that */
+    return c->pool == POOL_QUEUE && is_idle && !c->reserved[0] && !loses_slices(c) &&
            !reconfig_affects_gpu(d, c->gpu.uuid);
 }
 

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "daemon/attempts/gpu_faults.h"
 #include "daemon/events/events.h"
+#include "daemon/health/closures.h"
 #include "daemon/health/internal.h"
 #include "daemon/jobs/jobs.h"
 #include "core/health/xid.h"
@@ -564,6 +565,7 @@ void health_mark(struct daemon *d)
             if (part)
                 mark_part(&c->slices[k], &part->health, stays_in);
         }
+        closures_mark_slices(c);
         if (p->reconfig.open && !c->reserved[0])
             text_fit(c->reserved, sizeof c->reserved, "it is being reset because of a fault");
     }

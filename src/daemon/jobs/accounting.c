@@ -91,6 +91,8 @@ static int book_attempt(const struct job *j, bool ended, struct now now, book_fn
 {
     const struct attempt *a = j->attempt;
     int64_t end = ended && a->exit.ended_boot_us ? a->exit.ended_boot_us : now.boot_us;
+    if (a->stuck_boot_us)
+        end = a->stuck_boot_us;
     int64_t from = a->started_boot_us + booked_us(a);
     int64_t span = end > from ? end - from : 0;
     int64_t to = now.wall_us - (now.boot_us - end);

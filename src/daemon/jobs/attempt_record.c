@@ -58,6 +58,7 @@ void attempt_free(struct job *j)
     free(a->idle.allocation_since_boot_us);
     free(a->task_pids);
     free(a->cpus);
+    free(a->stuck_text);
     free(a->isolation_why);
     jobdir_shim_done(&a->shim);
     free(a->shim_error);
@@ -76,6 +77,8 @@ static struct holder job_holder(const struct job *j, uint32_t task)
     (void)snprintf(h.name, sizeof h.name, "%s", j->name); /* always fits */
     h.pid = task < a->task_pid_count ? a->task_pids[task] : 0;
     h.since_boot_us = a->started_boot_us ? a->started_boot_us : a->placed_boot_us;
+    if (a->stuck_boot_us) /* nobody knows when it ends */
+        return h;
     int64_t expected_us = a->shares ? a->shares->expected_boot_us : 0;
     int64_t most_us = MAX_OF(j->limit_us, j->bound_us);
     if (most_us)

@@ -8,6 +8,7 @@
 #include "core/sharing/pytorch_peaks.h"
 #include "core/sched/node/ram_growth.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/stuck.h"
 #include "daemon/jobs/internal.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/notes/notes.h"
@@ -216,7 +217,7 @@ static void set_ram(struct job *task, uint64_t bytes)
     task->needs_mem_bytes = bytes;
     if (task->state == JOB_PENDING)
         job_enqueue(task);
-    else if (task->attempt)
+    else if (task->attempt && !job_is_stuck(task))
         (void)sched_ram_set_used(d->sched, task->id, bytes); /* a cycle follows this job's end */
     if (store_set_why(d->store, &task->facts, task->why, &e) < 0)
         job_log(task, LOG_ERROR, "%s", e.text);

@@ -163,4 +163,9 @@ bool corresponding_is_never(const struct job *j);
 /* Call in the transaction that records the end of a job. */
 void failure_limit_apply(const struct job *ended);
 
+/* The user whose stored fair-share usage has the job's, or USAGE_OF_ALL. */
+uid_t job_payer(const struct job *j);
+/* Saves that usage as the scheduler has it. Requires an open transaction. */
+void job_save_usage(const struct job *j, struct now now);
+
 #endif

@@ -376,6 +376,27 @@ static void reset_time_limit(struct job *j)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
+uid_t job_payer(const struct job *j)
+{
+    return sched_account_is_leaf(j->daemon->sched, j->account) ? USAGE_OF_ALL : j->uid;
+}
+
+void job_save_usage(const struct job *j, struct now now)
+{
+    struct daemon *d = j->daemon;
+    struct err e = ERR_INIT;
+    double used = sched_usage(d->sched, j->account, j->uid, now);
+    if (store_set_usage(d->store, j->account, job_payer(j), used, now, &e) < 0)
+        log_line(LOG_ERROR, "cannot record the usage of %s: %s", j->account, e.text);
+}
+
+/* The scheduler does not know a stuck job, and only takes a running one back into the queue. */
+static void return_to_scheduler(struct job *j, struct now now)
+{
+    jobs_queue(j);
+    sched_start(j->daemon->sched, j->id, NULL, 0, now.boot_us);
+}
+
 /* Closes the attempt of a job that was requeued or has ended. */
 static void leave_attempt(struct job *j, struct now now)
 {
@@ -383,6 +404,8 @@ static void leave_attempt(struct job *j, struct now now)
     struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
     int64_t end = a->exit.ended_boot_us ? a->exit.ended_boot_us : now.boot_us;
+    if (a->stuck_boot_us)
+        end = a->stuck_boot_us;
     int64_t resized = a->started_boot_us + (a->shares ? a->shares->booked_us : 0);
     if (a->faulted) /* time lost to a fault is not charged, back to the last resize */
         end = resized;
@@ -399,17 +422,16 @@ static void leave_attempt(struct job *j, struct now now)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     if (ledger_add_attempt(j, outcome, now, &e) < 0)
         log_line(LOG_ERROR, "cannot record the history of job %" PRIu64 ": %s", j->id, e.text);
+    if (a->stuck_boot_us && j->state == JOB_PENDING)
+        return_to_scheduler(j, now);
     bool has_changed = j->spent_us || j->extended_us || share_time_applies(&j->facts);
     if (j->state == JOB_PENDING && has_changed)
         reset_time_limit(j);
     if (j->state == JOB_PENDING)
-        sched_requeue(d->sched, j->id, end);
+        sched_requeue(d->sched, j->id, a->stuck_boot_us ? now.boot_us : end);
     else
         sched_end(d->sched, j->id, end);
-    uid_t payer = sched_account_is_leaf(d->sched, j->account) ? USAGE_OF_ALL : j->uid;
-    if (store_set_usage(d->store, j->account, payer, sched_usage(d->sched, j->account, j->uid, now),
-                        now, &e) < 0)
-        log_line(LOG_ERROR, "cannot record the usage of %s: %s", j->account, e.text);
+    job_save_usage(j, now);
     gpus_changed(d);
 }
 

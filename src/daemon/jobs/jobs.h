@@ -107,6 +107,8 @@ struct attempt {
     bool unit_requested;            /* a systemd StartUnit request is pending */
     struct stop stopped_by;         /* what divvyd stops it for; rule STOP_NONE: it does not */
     int64_t orphans_kill_boot_us;   /* when a dead supervisor's processes get SIGKILL; 0: unset */
+    int64_t stuck_boot_us;          /* since when it is stuck (stuck.h); 0: it is not */
+    char *stuck_text;               /* what it waits for then; owned, or NULL */
     struct attempt_samples samples; /* observed GPU usage */
     uint64_t samples_peak_saved;    /* peak memory as last saved in the database */
     int64_t samples_saved_us;       /* boot time of that save */

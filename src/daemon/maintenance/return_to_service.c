@@ -113,7 +113,7 @@ static void keep_quarantined(struct daemon *d, struct gpu_record *c, const char 
              c->row.ordinal, full);
     maintenance_add_out(d->maintenance, c->row.uuid, full, untried);
     remove_from_maintenance(d->maintenance, c->row.uuid);
-    gpus_quarantine(d, c->row.uuid, brief);
+    gpus_quarantine(d, c->row.uuid, QUARANTINE_MAINTENANCE, brief);
 }
 
 bool maintenance_is_quarantined(const struct daemon *d, const char *uuid)

@@ -127,6 +127,15 @@ void notify_quarantine(struct notify *n, uint32_t ordinal, const char *why)
         environment_add(env, "DIVVY_SLICES", address);
 }
 
+void notify_stuck(struct notify *n, uint64_t job_id, const char *slices, const char *why)
+{
+    char ***env = add_fault(n, NOTIFICATION_STUCK, why);
+    if (!env)
+        return;
+    hook_env_put_number(env, "DIVVY_JOB_ID", (int64_t)job_id);
+    environment_add(env, "DIVVY_SLICES", slices);
+}
+
 void notify_replica_failed(struct notify *n, const char *service, uint32_t replica, const char *why)
 {
     char ***env = add_event(n);

@@ -11,7 +11,7 @@ const char *notification_kind_name(enum notification_kind kind)
     static const char *const words[] = { "start",  "end",        "requeue",  "fault",
                                          "idle",   "identity",   "stranger", "health",
                                          "slices", "memory",     "service",  "time_warning",
-                                         "driver", "quarantine", "disk" };
+                                         "driver", "quarantine", "disk",     "stuck" };
     return words[kind];
 }
 

@@ -40,6 +40,7 @@ enum notification_kind {
     NOTIFICATION_DRIVER,
     NOTIFICATION_QUARANTINE,
     NOTIFICATION_DISK,
+    NOTIFICATION_STUCK,
 };
 
 /* A job event. */
@@ -94,6 +95,8 @@ void notify_health(struct notify *n, const char *address, const char *state, con
 void notify_driver_lost(struct notify *n, const char *why);
 /* A fault has taken a GPU out of service, although its health is ok. */
 void notify_quarantine(struct notify *n, uint32_t ordinal, const char *why);
+/* A job cannot be killed (jobs/stuck.h), and holds these GPUs or slices. */
+void notify_stuck(struct notify *n, uint64_t job_id, const char *slices, const char *why);
 /* The disk of the state directory has become full. */
 void notify_disk_full(struct notify *n, const char *why);
 /* Another program created ("found") or removed ("gone") slices. `slices` is comma-separated. */

@@ -321,11 +321,13 @@ void reconfig_fill_placement(const struct daemon *d, const struct reconfig *c, s
     }
 }
 
-/* GPUs that could not be rolled back stay out of service until an administrator checks them. */
+/* What the GPUs of a plan that could not be rolled back have is unknown until the next snapshot. */
 static void quarantine_gpus(struct daemon *d, const struct apply *a)
 {
+    bool was_abandoned = a->rollback_at < a->rollback.count || !a->code; /* by fail_as_unknown */
+    enum quarantine_cause cause = was_abandoned ? QUARANTINE_UNKNOWN_STEP : QUARANTINE_ROLLBACK;
     for (size_t i = 0; i < a->plan.count; i++)
-        gpus_quarantine_for_fault(d, a->plan.steps[i].gpu_uuid, a->stuck);
+        gpus_quarantine_for_fault(d, a->plan.steps[i].gpu_uuid, cause, a->stuck);
 }
 
 /* Records the outcome for its GPUs, so that the next plan takes it into account. */
@@ -341,7 +343,7 @@ void reconfig_record_failure(struct daemon *d, const struct apply *a)
 {
     if (a->reset_failed && a->code == -ENOTSUP)
         gpus_block_mig_mode_change(d, a->plan.steps[a->at].gpu_uuid); /* it would fail again */
-    else if (a->state == APPLY_ROLLED_BACK && a->code != -ECANCELED)
+    else if (a->code && a->code != -ECANCELED)
         blockers_on_plan_failed(d, a);
 }
 
@@ -369,10 +371,8 @@ static void remember_interrupted(struct daemon *d, const struct apply *a)
     size_t before = d->reconfig->interrupted.count;
     for (size_t i = 0; i < a->plan.count; i++) {
         const struct mig_step *s = &a->plan.steps[i];
-        const struct gpu_record *m = gpus_find(d, s->gpu_uuid);
         bool begun = i <= a->at && (s->kind == STEP_GI_CREATE || s->kind == STEP_CI_CREATE);
-        bool hangs = m && (m->silent || m->last.health == GPU_UNRESPONSIVE);
-        if (hangs && (begun || s->kind == STEP_GI_DESTROY))
+        if (begun || s->kind == STEP_GI_DESTROY)
             plan_add_step(&d->reconfig->interrupted, s);
     }
     if (d->reconfig->interrupted.count != before)

@@ -1,5 +1,6 @@
 /* The table of services, and what follows from a service's record alone. */
 #include "daemon/services/internal.h"
+#include "daemon/jobs/stuck.h"
 
 #include <string.h>
 
@@ -87,5 +88,5 @@ struct replica_runtime *replica_runtime(struct service *s, const struct replica 
 struct job *replica_live_job(const struct service *s, const struct replica *r)
 {
     struct job *j = r->job_id ? jobs_find(s->daemon, r->job_id) : NULL;
-    return j && !job_state_ended(j->state) ? j : NULL;
+    return j && !job_state_ended(j->state) && !job_is_stuck(j) ? j : NULL;
 }

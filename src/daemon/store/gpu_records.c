@@ -8,7 +8,8 @@
 
 #define GPU_COLUMNS                                                                                \
     "uuid, ordinal, bus_id, name, pool, mode, quarantine, compute_mode, app_sm_mhz, app_mem_mhz,"  \
-    " settings_known, first_seen_wall_us, last_seen_wall_us, no_turn_boot, layout"
+    " settings_known, first_seen_wall_us, last_seen_wall_us, no_turn_boot, layout,"                \
+    " quarantine_cause"
 
 static int read_gpu(struct store *s, struct query *q, struct gpu_row *c, struct err *e)
 {
@@ -31,6 +32,7 @@ static int read_gpu(struct store *s, struct query *q, struct gpu_row *c, struct 
     c->last_seen_wall_us = query_int(q);
     c->mig_needs_reboot = strcmp(query_text(q), s->boot_id) == 0 && s->boot_id[0];
     c->layout = query_text(q);
+    c->quarantine_cause = (enum quarantine_cause)query_int(q);
     return 0;
 }
 
@@ -96,9 +98,15 @@ int store_set_gpu_mode(struct store *s, const char *uuid, enum gpu_mode mode, st
     return set_gpu(s, "UPDATE cards SET mode = ? WHERE uuid = ?", uuid, gpu_mode_name(mode), e);
 }
 
-int store_set_gpu_quarantine(struct store *s, const char *uuid, const char *why, struct err *e)
+int store_set_gpu_quarantine(struct store *s, const char *uuid, enum quarantine_cause cause,
+                             const char *why, struct err *e)
 {
-    return set_gpu(s, "UPDATE cards SET quarantine = ? WHERE uuid = ?", uuid, why, e);
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s, "UPDATE cards SET quarantine = ?, quarantine_cause = ? WHERE uuid = ?");
+    query_bind_text(&q, why);
+    query_bind_int(&q, cause);
+    query_bind_text(&q, uuid);
+    return query_write_one(&q, e, "such GPU");
 }
 
 int store_set_gpu_settings(struct store *s, const char *uuid, const struct gpu_settings *settings,

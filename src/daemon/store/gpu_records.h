@@ -15,6 +15,16 @@
 #include "core/gpu/inventory.h"
 #include "daemon/store/store.h"
 
+/* The numbers are stored. */
+enum quarantine_cause {
+    QUARANTINE_OTHER = 0,        /* of an earlier release */
+    QUARANTINE_SCRIPT = 1,       /* a prolog or an epilog failed */
+    QUARANTINE_SETTINGS = 2,     /* the compute mode or the clocks could not be restored */
+    QUARANTINE_UNKNOWN_STEP = 3, /* the GPU stopped responding during a step */
+    QUARANTINE_ROLLBACK = 4,     /* a failed change could not be undone */
+    QUARANTINE_MAINTENANCE = 5,  /* it did not return from maintenance, or awaits its test */
+};
+
 struct gpu_row {
     char uuid[GPU_UUID_SIZE];
     uint32_t ordinal;
@@ -23,6 +33,7 @@ struct gpu_row {
     enum gpu_pool pool;
     enum gpu_mode mode;
     char quarantine[160]; /* the reason for its quarantine; "": not quarantined */
+    enum quarantine_cause quarantine_cause;
     /* The settings of the idle GPU, which are restored between holders. */
     struct gpu_settings settings;
     unsigned int settings_known; /* KNOWN_COMPUTE_MODE, KNOWN_APP_CLOCKS */
@@ -61,7 +72,8 @@ int store_record_gpu(struct store *s, const struct gpu *gpu, enum gpu_pool pool,
 int store_set_gpu_pool(struct store *s, const char *uuid, enum gpu_pool pool, struct err *e);
 int store_set_gpu_mode(struct store *s, const char *uuid, enum gpu_mode mode, struct err *e);
 int store_set_gpu_layout(struct store *s, const char *uuid, const char *layout, struct err *e);
-int store_set_gpu_quarantine(struct store *s, const char *uuid, const char *why, struct err *e);
+int store_set_gpu_quarantine(struct store *s, const char *uuid, enum quarantine_cause cause,
+                             const char *why, struct err *e);
 
 /* Records, until the next reboot, that the GPU cannot be reset. -ENOENT: unknown GPU. */
 int store_set_gpu_mig_needs_reboot(struct store *s, const char *uuid, struct err *e);

@@ -56,6 +56,20 @@ static bool has_job(const struct daemon *d, const struct gpu_record *m)
     return false;
 }
 
+static bool may_have_processes(const struct job *j, const struct gpu_record *m)
+{
+    int64_t exit_us = j->attempt->exit_seen_boot_us;
+    return includes(&j->attempt->place, m) && (!exit_us || exit_us >= m->last_boot_us);
+}
+
+static bool all_jobs_have_exited(const struct daemon *d, const struct gpu_record *m)
+{
+    for (size_t i = 0; i < jobs_active_count(d); i++)
+        if (may_have_processes(jobs_active(d, i), m))
+            return false;
+    return has_job(d, m);
+}
+
 static bool has_shim_job(const struct daemon *d, const struct gpu_record *m)
 {
     for (size_t i = 0; i < jobs_active_count(d); i++) {
@@ -99,7 +113,12 @@ static void measure(struct daemon *d, struct gpu_record *m, int64_t now_us)
     }
     auto_free enum outside_role *roles = mem_new((m->last.process_count + 1) * sizeof *roles);
     bool leased = has_lease(d, m);
-    struct outside_sample s = { roles, has_job(d, m), leased || has_shim_job(d, m), now_us };
+    bool exited = all_jobs_have_exited(d, m);
+    struct outside_sample s = { .roles = roles,
+                                .has_jobs = has_job(d, m),
+                                .owns_unlisted = leased || (!exited && has_shim_job(d, m)),
+                                .now_us = now_us,
+                                .jobs_exited = exited };
     for (size_t i = 0; i < m->last.process_count; i++)
         roles[i] = role_of(d, m, &m->last.processes[i], leased);
     outside_use_update(&m->outside, &m->last, &s);

@@ -63,7 +63,7 @@ static void save_next(struct daemon *d, struct vgpu_change_set *set)
             if (set->result.changes[k].gpu == m->row.ordinal &&
                 set->result.changes[k].fate == VGPU_FATE_CREATE)
                 take_identity(m, &set->result.changes[k].vgpu);
-        if (m && strstr(m->row.quarantine, APPLY_TEXT_NOT_RESTORED))
+        if (m && m->row.quarantine_cause == QUARANTINE_ROLLBACK)
             gpus_end_quarantine(d, m); /* a failed rollback has now been made good */
     }
     saved_gpus_update(&d->vgpus->saved, &set->next);

@@ -2,6 +2,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/macros.h"
+#include "core/sharing/outside_use.h"
 #include "base/cleanup.h"
 #include "doctor/rules/rules.h"
 #include "core/messages/health.h"
@@ -329,28 +331,81 @@ static void compute_exclusive(const struct facts *f, struct findings *ret)
     finding_next(x, "sudo nvidia-smi -i %s -c DEFAULT", s.numbers.buf);
 }
 
-static bool leaks(const struct facts *f, size_t i)
+#define SUSPECTS_MAX 8u
+
+/* The memory in use for which the driver lists no process, if that keeps jobs away; or 0. */
+static uint64_t unlisted_bytes(const struct gpu *c)
 {
-    const struct gpu *c = gpu_at(f, i);
-    const struct gpu_clients *k = f->clients ? &f->clients[i] : NULL;
-    unsigned need = KNOWN_MEMORY | KNOWN_PROCESSES;
-    return k && k->seen && !k->count && !k->drm && (c->known & need) == need &&
-           c->health == GPU_OK && !c->process_count && !c->mig_now && gpu_memory_attributable(c) &&
-           c->mem_used_bytes > UINT64_C(2) << 30;
+    uint64_t most = 0;
+    if (c->health != GPU_OK || !gpu_memory_attributable(c))
+        return 0;
+    for (size_t i = 0; i < c->slice_count; i++)
+        most = MAX_OF(most, outside_slice_unlisted_bytes(c, &c->slices[i]));
+    if (c->mig_now)
+        return most;
+    uint64_t rest = outside_gpu_used_bytes(c);
+    for (size_t i = 0; i < c->process_count; i++) {
+        if (!c->processes[i].graphics)
+            return 0; /* it may have managed memory, which is not listed */
+        rest -= MIN_OF(rest, c->processes[i].mem_bytes);
+    }
+    return outside_is_large(rest, 0) ? rest : 0;
+}
+
+static bool is_listed(const struct gpu *c, pid_t pid)
+{
+    for (size_t i = 0; i < c->process_count; i++)
+        if (c->processes[i].pid == pid)
+            return true;
+    return false;
+}
+
+/* Services and displays have every GPU open, and hold no such memory. */
+static void list_suspects(const struct facts *f, size_t i, struct text *ret)
+{
+    size_t count = 0;
+    for (size_t n = 0; f->clients && n < f->clients[i].count; n++) {
+        const struct gpu_client *k = &f->clients[i].list[n];
+        bool is_known = k->kind == GPU_CLIENT_SERVICE || k->kind == GPU_CLIENT_DISPLAY;
+        if (!is_known && !is_listed(gpu_at(f, i), k->pid) && ++count <= SUSPECTS_MAX)
+            text_addf(ret, "%spid %d %s", ret->len ? ", " : "", (int)k->pid, k->name);
+    }
+    if (count > SUSPECTS_MAX)
+        text_addf(ret, " and %zu more", count - SUSPECTS_MAX);
+}
+
+static bool sees_all_processes(const struct facts *f, size_t i)
+{
+    return f->root && f->contained == FACT_NO && f->clients && f->clients[i].seen;
+}
+
+static void add_memory_leak(const struct facts *f, size_t i, struct findings *ret)
+{
+    AUTO(text) struct text used = TEXT_INIT, suspects = TEXT_INIT;
+    uint32_t ordinal = gpu_at(f, i)->ordinal;
+    text_add_size(&used, unlisted_bytes(gpu_at(f, i)));
+    list_suspects(f, i, &suspects);
+    struct finding *x =
+        finding_add(ret, "memory of gpu%u is in use, but no process owns it", ordinal);
+    finding_why(x, "%s are left over from a program that was killed.", used.buf);
+    if (suspects.len) {
+        finding_why(x, "Its workers may have survived it. gpu%u is open in %s.", ordinal,
+                    suspects.buf);
+        finding_why(x, "The memory is freed when its holders end.");
+    } else if (sees_all_processes(f, i)) {
+        auto_free char *word = text_fmt("gpu%u", ordinal), *number = text_fmt("%u", ordinal);
+        finding_why(x, "No program has the GPU open. A reset frees them.");
+        finding_next_reset(f, x, word, number);
+        return;
+    }
+    finding_next(x, "sudo fuser -v /dev/nvidia%u", gpu_at(f, i)->minor);
 }
 
 static void memory_leak(const struct facts *f, struct findings *ret)
 {
-    AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
-    AUTO(text) struct text used = TEXT_INIT;
-    if (!f->root || f->contained != FACT_NO || !gpu_selection_find(f, leaks, &s))
-        return;
-    text_add_size(&used, gpu_at(f, s.first)->mem_used_bytes);
-    struct finding *x =
-        finding_add(ret, "memory of %s is in use, but no process owns it", s.names.buf);
-    finding_why(x, "%s of gpu%u are left over from a program that was killed. A reset frees them.",
-                used.buf, gpu_at(f, s.first)->ordinal);
-    finding_next_reset(f, x, s.words.buf, s.numbers.buf);
+    for (size_t i = 0; i < f->inv.gpu_count; i++)
+        if (unlisted_bytes(gpu_at(f, i)))
+            add_memory_leak(f, i, ret);
 }
 
 static void memory_is_ram(const struct facts *f, struct findings *ret)

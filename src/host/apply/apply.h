@@ -37,7 +37,7 @@
 #include "host/driver/driver.h"
 #include "core/plan/mig_plan.h"
 
-/* divvyd recognizes these in the stored reason of a quarantine, so they must not change. */
+/* These are part of the released reasons for a quarantine. */
 #define APPLY_TEXT_NOT_RESTORED "is not as it was"
 #define APPLY_TEXT_UNKNOWN "cannot tell whether Divvy got to"
 

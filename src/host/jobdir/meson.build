@@ -7,6 +7,7 @@ jobdir = static_library('jobdir',
   'output_result.c',
   'pytorch_hook.c',
   'status_json.c',
+  'stuck_file.c',
   dependencies: jansson_dep,
   kwargs: module)
 jobdir_dep = declare_dependency(link_with: jobdir,

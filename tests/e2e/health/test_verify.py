@@ -83,12 +83,9 @@ def test_slices_are_tried_as_they_are_cut(gated):
     (True, "extra-memory", "no-more", ", which has 39.2 GiB"),
     (False, "open-to-all", "neighbour", "a job on gpu1 can open /dev/nvidia0"),
     (True, "open-to-all", "neighbour", "can open /dev/nvidia-caps/"),
-    (True, "leak:4096", "back", "4.0 GiB in use by no process"),
 ])
 @pytest.mark.slow
 def test_a_card_that_breaks_one_promise_is_told_with_just_that(gated, box, sliced, fault, promise, seen):
-    if promise == "back":
-        require("initial PID namespace")
     if sliced:
         job = gated.submit("--slice", "3g.40gb:2", "--", "true")
         gated.wait(job)

@@ -142,12 +142,11 @@ def test_an_index_that_selects_another_gpu_fails_its_check(box):
 
 
 @pytest.mark.slow
-def test_a_gpu_that_divvyd_disables_meanwhile_stays_out(box):
-    require("initial PID namespace")
-    divvy = serve(box, "a30")
-    box.machine.sim("fault", "gpu0", "leak:4096")
-    assert having("broken", verify_all(box, restores=False)[1]) == {"back", "restored"}
-    assert "4.0 GiB in use by no process" in divvy.json("maintenance", "status")["out"][0]["why"]
+def test_memory_that_stays_on_a_slice_is_reported(box):
+    serve(box, "h100-80gb-sxm")
+    box.machine.sim("fault", "gpu0", "leak:1536")
+    found = verify_all(box)[1]
+    assert having("broken", found) == {"back"} and "in use by no process" in found["back"]["seen"]
 
 
 @pytest.mark.slow

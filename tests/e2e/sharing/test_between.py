@@ -91,24 +91,6 @@ def test_settings_are_kept_where_the_administrator_says_so(box, machine):
 
 @pytest.mark.root
 @pytest.mark.slow
-def test_memory_that_stays_in_use_drains_the_card(divvy, box):
-    require("initial PID namespace")
-    job = divvy.submit("--slice", "2g.20gb", "--", "sleep", "1000")
-    divvy.wait_state(job, "running")
-    gpu = divvy.show(job)["place"][0]["gpu"]
-    box.machine.sim("fault", f"gpu{gpu}", "leak:4096")
-    divvy.run("cancel", job)
-    assert divvy.wait(job)["state"] == "cancelled"
-    why = card(divvy, gpu)["quarantine"]
-    assert f"gpu{gpu}/2g.20gb@" in why and "4.0 GiB in use by no process" in why, why
-    box.machine.sim("fault", f"gpu{gpu}", "none")
-    other = divvy.submit("--slice", "2g.20gb", "--", "true")
-    assert divvy.wait(other)["state"] == "completed"
-    assert divvy.show(other)["place"][0]["gpu"] != gpu
-
-
-@pytest.mark.root
-@pytest.mark.slow
 def test_memory_that_is_freed_while_a_neighbor_is_created_disables_nothing(divvy, box):
     """divvyd ignores a GPU's snapshots during a step, so its last one still has the memory."""
     require("initial PID namespace")

@@ -55,3 +55,11 @@
   cause: The table of a sweep on a terminal has the column RUNS.
   replace:
     - [test_sweep_results, '[row[:4] for row in rows(on_terminal(divvy, "show", job))]', '[row[:2] + row[3:5] for row in rows(on_terminal(divvy, "show", job))]']
+
+- class: corrected
+  cause: Memory without a process closes a GPU or slice only while it is in use, and causes no quarantine.
+  replace:
+    - [test_between, 'why = card(divvy, gpu)["quarantine"]', 'why = divvy.json("health")["cards"][gpu]["reason"]']
+    - [test_between, 'assert divvy.show(other)["place"][0]["gpu"] != gpu', 'assert not card(divvy, gpu)["quarantine"]']
+    - [test_verify, '(True, "leak:4096", "back", "4.0 GiB in use by no process"),', '']
+    - [test_verify_all, 'def test_a_gpu_that_divvyd_disables_meanwhile_stays_out', 'def a_gpu_that_divvyd_disables_meanwhile_stays_out']

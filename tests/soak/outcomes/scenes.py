@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 import clocks
 import failing_mounts
+from stuck import unkillable
 
 from .lab import BEN, CAROL, LATE, SERVING, SPOT, Lab
 
@@ -151,6 +152,32 @@ def maintenance_of_one_gpu(lab: Lab) -> None:
         lab.ended(lab.submit("first", gpus=1, limit=HOUR, seconds=1), samples=LATE)
         lab.restart_daemon(wait=False)
         lab.submit("second", gpus=1, limit=HOUR, seconds=1)
+
+
+# ---- passing faults: afterwards, the only GPU must work again by itself ----
+
+@scene("personal setup share", "rtx4090")
+def memory_without_a_process(lab: Lab) -> None:
+    train = lab.submit("train", gpus=1, limit=HOUR)
+    lab.started(train)
+    lab.submit("next", BEN, gpus=1, limit=HOUR, seconds=1)
+    with lab.window("outside work", gpu=0):
+        lab.box.machine.sim("fault", "gpu0", "leak:20000")
+        lab.finish(train)
+        lab.ended(train)
+        lab.pause(4)
+        lab.box.machine.sim("fault", "gpu0", "none")
+
+
+@scene("share setup personal", "rtx4090", kill_wait="3s", clock=clocks.Clock)
+def job_cannot_die_for_a_while(lab: Lab) -> None:
+    train = lab.submit("train", gpus=1, limit=HOUR)
+    lab.started(train)
+    lab.submit("next", BEN, gpus=1, limit=HOUR, seconds=1)
+    with lab.window("outside work", gpu=0), unkillable(train.runs[0].pid):
+        lab.cancel(train)
+        lab.clock.move(120)
+        lab.wait(lambda: "cannot be killed" in lab.box.divvy.said(), 2 * LATE)
 
 
 # ---- services ----

@@ -277,9 +277,7 @@ static void compute_exclusive(struct facts *f, bool wrong)
 
 static void memory_leak(struct facts *f, bool wrong)
 {
-    gpu(f, 1)->mem_used_bytes = 30 * GIB;
-    if (!wrong)
-        add_keeper(f, 1, GPU_CLIENT_PROCESS, "");
+    gpu(f, 1)->mem_used_bytes = wrong ? 30 * GIB : GIB;
 }
 
 static void recovery(struct facts *f, bool wrong)

@@ -16,7 +16,8 @@ static const char doc[] =
     "that you name, also show past events and the affected jobs.\n\n  clear GPU...     mark GPUs "
     "as healthy, so that they accept jobs (operators)\n  out GPU...       take GPUs out of service "
     "until they are cleared; running\n                   jobs continue (operators)\n\n  ok         "
-    "no known problem\n  unwatched  accepts jobs, but its errors would not be reported to Divvy\n  "
+    "no known problem\n  closed     no known problem, but it accepts no jobs\n  unwatched  accepts "
+    "jobs, but its errors would not be reported to Divvy\n  "
     "suspect    works, but should be checked\n  degraded   works, but more slowly or only until "
     "its next reset\n  sick       accepts no jobs until it is cleared\n  lost       does not "
     "respond, or is missing\n\n  divvy health gpu1";
@@ -64,6 +65,8 @@ static const struct json_row gpu_rows[] = {
     { "gpu", GPU(ordinal), JSON_REQUIRED },
     { "", JSON_STRUCT_AT(struct health_view_gpu, health), .rows = part_rows },
     { "cuda", JSON_GROUP, .rows = cuda_rows },
+    { "pool", GPU(pool) },
+    { "closed", GPU(closed) },
     { "asks", GPU(needs_decision) },
     { "trouble", GPU(reset_error) },
     { "slices", JSON_ARRAY_AT(struct health_view_gpu, slices, slice_count), .rows = part_rows },
@@ -122,12 +125,32 @@ static void add_row(struct table *t, const char *name, const struct health_view_
     table_cell(t, why.len ? why.buf : "-");
 }
 
+/* Why a GPU without a fault takes no jobs, or NULL. Scripts expect `ok` for pool off. */
+static const char *closed_reason(const struct health_view_gpu *gpu, bool standard)
+{
+    if (!text_same(gpu->health.state, "ok"))
+        return NULL;
+    return standard && text_same(gpu->pool, "off") ? "no fault, but it is in pool off"
+                                                   : gpu->closed;
+}
+
+static void add_closed_row(struct table *t, const char *name, const char *why)
+{
+    table_cell(t, name);
+    table_cell(t, "closed");
+    table_cell(t, "-");
+    table_cell(t, why);
+}
+
 /* A slice gets a row only if it is unhealthy and its state differs from its GPU's. */
 static void add_gpu(struct table *t, const struct health_view_gpu *gpu, bool standard,
                     int64_t now_us)
 {
     auto_free char *name = text_fmt("gpu%u", gpu->ordinal);
-    add_row(t, name, &gpu->health, standard, now_us);
+    if (closed_reason(gpu, standard))
+        add_closed_row(t, name, closed_reason(gpu, standard));
+    else
+        add_row(t, name, &gpu->health, standard, now_us);
     for (size_t i = 0; i < gpu->slice_count; i++) {
         const struct health_view_part *slice = &gpu->slices[i];
         if (!text_same(slice->state, "ok") && !text_same(slice->state, gpu->health.state))

@@ -21,7 +21,8 @@ struct health_view { /* too large for the stack */
         } events[HEALTH_VIEW_ITEMS_MAX];
         size_t slice_count, event_count;
         const char *cuda_result, *cuda_cause, *cuda_remedy, *cuda_library, *reset_error;
-        int64_t cuda_error; /* 0: none */
+        const char *pool, *closed; /* `closed`: why it takes no jobs, if that is no fault */
+        int64_t cuda_error;        /* 0: none */
         bool needs_decision;
     } gpus[HEALTH_VIEW_ITEMS_MAX];
     size_t gpu_count;

@@ -9,6 +9,7 @@
 #include "cmd/divvy/verify/verify_shim.h"
 #include "cmd/divvy/verify/verify_targets.h"
 #include "cmd/divvy/verify/verify_torch.h"
+#include "core/sharing/unlisted_holder.h"
 #include "core/health/cuda_start.h"
 #include "host/driver/create_device_nodes.h"
 
@@ -302,6 +303,18 @@ static bool was_quarantined(const struct round *r, const struct inventory_gpu *c
     return before && before->quarantined && strcmp(before->quarantine, c->quarantine) == 0;
 }
 
+/* Why the allocation takes no jobs although its GPU is open, or NULL. */
+static const char *leftover_of(const struct inventory_gpu *c, const struct allocation *p)
+{
+    const struct slice *s = p->kind == ALLOCATION_SLICE ? gpu_slice(&c->gpu, p->gi, p->ci) : NULL;
+    const struct inventory_allocation *part = s ? &c->slices[s - c->gpu.slices] : NULL;
+    if (part && !health_accepts_jobs(part->health.state) && health_accepts_jobs(c->health.state))
+        return part->health_reason;
+    return p->kind == ALLOCATION_GPU && unlisted_is_only_holder(c)
+               ? "it has memory in use by no process"
+               : NULL;
+}
+
 static void check_released(struct round *r, const struct inventory *now, const struct verify_job *j)
 {
     AUTO(text) struct text address = TEXT_INIT;
@@ -318,6 +331,8 @@ static void check_released(struct round *r, const struct inventory *now, const s
         text_addf(&why, "%s: %s", address.buf, c->quarantine);
     else if (c->gpu.health != GPU_OK)
         text_addf(&why, "%s: %s %s", address.buf, its_gpu_is, gpu_health_name(c->gpu.health));
+    else if (leftover_of(c, p))
+        text_addf(&why, "%s: %s", address.buf, leftover_of(c, p));
     verify_finding_record(&r->all[VERIFY_RELEASED], why.len ? VERIFY_BROKEN : VERIFY_PROVED,
                           why.len ? why.buf : address.buf);
 }

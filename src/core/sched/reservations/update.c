@@ -139,15 +139,16 @@ static void slide(struct reservation *b, struct now now)
     b->until_us = later(now.boot_us, b->entry->limit_us);
 }
 
-/* Hashes only holders other than jobs, whose ends the scheduler sees directly. */
-static uint64_t hold_key(uint64_t h, const struct holder *hold)
+/* Leaves out the scheduler's own jobs, whose ends it sees directly. */
+static uint64_t hold_key(const struct sched *s, uint64_t h, const struct holder *hold)
 {
-    bool elsewhere = hold->kind != HOLDER_NOBODY && hold->kind != HOLDER_JOB;
+    bool is_own = hold->kind == HOLDER_JOB && entries_get(&s->entries, hold->job_id);
+    bool elsewhere = hold->kind != HOLDER_NOBODY && !is_own;
     return hash_mix(hash_mix(h, elsewhere), elsewhere ? (uint64_t)hold->until_boot_us : 0);
 }
 
 /* A digest of the GPU state. If it changes, new capacity may be available. */
-static uint64_t capacity_digest(const struct inventory *inv)
+static uint64_t capacity_digest(const struct sched *s, const struct inventory *inv)
 {
     uint64_t h = 1;
     for (size_t i = 0; i < inv->gpu_count; i++) {
@@ -170,9 +171,10 @@ static uint64_t capacity_digest(const struct inventory *inv)
                                inventory_mig_mode_is_fixed(c) };
         for (size_t k = 0; k < ARRAY_LEN(facts); k++)
             h = h << 1 | (h >> 63 ^ facts[k]);
-        h = hold_key(hash_mix(hash_mix(h, (uint64_t)c->pool), (uint64_t)c->mode), &c->holder);
+        h = hold_key(s, hash_mix(hash_mix(h, (uint64_t)c->pool), (uint64_t)c->mode), &c->holder);
         for (size_t k = 0; k < c->gpu.slice_count; k++)
             h = hold_key(
+                s,
                 hash_mix(h, c->gpu.slices[k].start << 3 |
                                 (uint32_t)health_accepts_jobs(c->slices[k].health.state) << 2 |
                                 (uint32_t)c->slices[k].in_use << 1 | c->slices[k].leaving),
@@ -181,7 +183,8 @@ static uint64_t capacity_digest(const struct inventory *inv)
         for (size_t k = 0; k < c->mps_block_count; k++)
             h = hash_mix(h, c->mps_blocks[k].uid);
         for (size_t k = 0; k < c->share_count; k++)
-            h = hold_key(hash_mix(hash_mix(h, c->shares[k].excess_bytes), c->shares[k].mps_clients),
+            h = hold_key(s,
+                         hash_mix(hash_mix(h, c->shares[k].excess_bytes), c->shares[k].mps_clients),
                          &c->shares[k].holder);
     }
     return h;
@@ -260,7 +263,7 @@ static void note_new_capacity(struct sched *s, const struct inventory *inv)
 void reservations_update(struct sched *s, const struct inventory *inv, struct now now)
 {
     struct reservations *all = &s->timed_reservations;
-    uint64_t key = capacity_digest(inv);
+    uint64_t key = capacity_digest(s, inv);
     if (key != all->digest)
         note_new_capacity(s, inv);
     for (size_t i = 0; i < all->count;)

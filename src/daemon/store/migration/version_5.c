@@ -52,6 +52,19 @@ const char migration_5[] =
     " OR instr(facts, '\"cancel_requested\":')) AND json_valid(facts);"
     "CREATE INDEX jobs_batch ON jobs (batch_id) WHERE batch_id IS NOT NULL;"
 
+    /* A job that cannot be killed, or memory without a process, now closes only what it holds. */
+    "UPDATE cards SET quarantine = '' WHERE quarantine GLOB '#*could not be killed for 60 seconds'"
+    " OR quarantine GLOB '#* in use by no process*';"
+    /* The enum quarantine_cause of the others was in their sentences. */
+    "ALTER TABLE cards ADD COLUMN" INTEGER("quarantine_cause") " DEFAULT 0;"
+    "UPDATE cards SET quarantine_cause = CASE"
+    " WHEN quarantine GLOB 'out after maintenance: *' THEN 5"
+    " WHEN quarantine GLOB 'gpu* is not as it was: *' THEN 4"
+    " WHEN quarantine GLOB 'cannot tell whether Divvy got to *' THEN 3"
+    " WHEN quarantine GLOB 'cleanup after a job: *'"
+    " OR quarantine GLOB '#* changed its clocks or compute mode, *' THEN 2"
+    " WHEN quarantine GLOB '#*prolog*' OR quarantine GLOB '#*epilog*' THEN 1 ELSE 0 END;"
+
     /* freeze and no_mig. A null in a patch removes its key. */
     "UPDATE specs SET spec = json_patch(spec, json_object('env', NULL,"
     " 'freeze', (SELECT substr(value, length('freeze=') + 1)" HIDDEN_ENTRY("freeze=") "),"

@@ -96,8 +96,8 @@ static void unlisted_memory_counts_once_it_lasts(void **state)
     assert_int_equal(after(1, 2400, 0), FREE);
     assert_int_equal(after(1, 21000, 0), FREE);
     assert_int_equal(after(1, 21000, 90), BUSY);
-    gpu.mem_unattributed = false; /* so it is a leak */
-    assert_int_equal(after(1, 21000, 0), FREE);
+    gpu.mem_unattributed = false; /* every process is listed */
+    assert_int_equal(after(60, 21000, 0), PART);
     assert_int_equal(use.bytes, 21000 * MIB);
     strcpy(gpu.gpu_model.name, "NVIDIA GH200 480GB"); /* so it is the page cache */
     after(1, 21000, 0);

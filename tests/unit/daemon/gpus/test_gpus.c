@@ -271,12 +271,12 @@ static void a_quarantine_outlives_a_restart_and_ends_by_hand(void **state)
 {
     (void)state;
     see(both());
-    gpus_quarantine(&d, A, "a slice could not be removed");
+    gpus_quarantine(&d, A, QUARANTINE_SCRIPT, "#5: the epilog failed");
     end();
     begin();
     see(both());
     assert_int_equal(inventory_gpu_closed(now(A)), CLOSED_QUARANTINE);
-    assert_string_equal(now(A)->quarantine, "a slice could not be removed");
+    assert_string_equal(now(A)->quarantine, "#5: the epilog failed");
     ok(gpus_set_pool_and_mode(&d, 0, POOL_QUEUE, -1, &err));
     assert_int_equal(inventory_gpu_closed(now(A)), GPU_OPEN);
 }

@@ -53,9 +53,10 @@ void gpus_claim_slice(struct daemon *of, const struct gpu_record *m, const struc
     (void)of, (void)m, (void)s, (void)job_id;
 }
 
-void gpus_quarantine_for_fault(struct daemon *of, const char *uuid, const char *why)
+void gpus_quarantine_for_fault(struct daemon *of, const char *uuid, enum quarantine_cause cause,
+                               const char *why)
 {
-    (void)of, (void)uuid, (void)why;
+    (void)of, (void)uuid, (void)cause, (void)why;
     around.quarantined++;
 }
 

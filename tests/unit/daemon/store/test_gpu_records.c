@@ -101,14 +101,15 @@ static void pool_mode_and_quarantine_are_kept_when_the_gpu_is_seen_again(void **
     ok(store_set_gpu_pool(s, "GPU-a", POOL_QUEUE, &err));
     ok(store_set_gpu_mode(s, "GPU-a", MODE_SLICES, &err));
     ok(store_set_gpu_layout(s, "GPU-a", "{\"slices\":[]}", &err));
-    ok(store_set_gpu_quarantine(s, "GPU-a", "a process of #5 cannot be killed", &err));
+    ok(store_set_gpu_quarantine(s, "GPU-a", QUARANTINE_SCRIPT, "#5: the epilog failed", &err));
     (void)see(s, "GPU-a", "0000:07:00.0", later(1));
     struct gpus c = all_gpus(s);
     assert_int_equal(c.rows[0].pool, POOL_QUEUE);
     assert_int_equal(c.rows[0].mode, MODE_SLICES);
-    assert_string_equal(c.rows[0].quarantine, "a process of #5 cannot be killed");
+    assert_string_equal(c.rows[0].quarantine, "#5: the epilog failed");
+    assert_int_equal(c.rows[0].quarantine_cause, QUARANTINE_SCRIPT);
     assert_string_equal(c.layouts[0], "{\"slices\":[]}");
-    ok(store_set_gpu_quarantine(s, "GPU-a", "", &err));
+    ok(store_set_gpu_quarantine(s, "GPU-a", QUARANTINE_OTHER, "", &err));
     assert_string_equal(all_gpus(s).rows[0].quarantine, "");
     struct gpu_settings settings = { .compute_mode = 3, .app_sm_mhz = 1410, .app_mem_mhz = 1593 };
     assert_int_equal(all_gpus(s).rows[0].settings_known, 0);
