@@ -57,7 +57,7 @@ static int on_blockers(sd_bus_message *m, void *user, sd_bus_error *ret_error);
 
 static void query(struct waiting_unit *w)
 {
-    if (sd_bus_call_method_async(w->bus, NULL, MANAGER, w->path, MANAGER ".Job", "GetAfter",
+    if (sd_bus_call_method_async(w->bus, NULL, MANAGER, w->path, MANAGER ".Job", "GetBefore",
                                  on_blockers, w, NULL) < 0)
         waiting_unit_free(w);
 }
