@@ -437,8 +437,9 @@ static int repeat_again(const struct session *s, const struct guess *g, char ***
 
 /* The caller's jobs that `divvy resume` applies to. */
 struct resumable {
-    struct job_ids named;  /* none: all */
-    struct job_ids paused; /* as an array and an index, where an ID would reach other tasks */
+    struct job_ids named;       /* none: all */
+    struct job_ids paused;      /* as an array and an index, where an ID would reach other tasks */
+    struct job_ids only_paused; /* those of them that are not held as well */
     bool has_held;
 };
 
@@ -446,6 +447,7 @@ static void resumable_done(struct resumable *l)
 {
     job_ids_done(&l->named);
     job_ids_done(&l->paused);
+    job_ids_done(&l->only_paused);
 }
 
 static bool is_named(const struct job_ids *named, uint64_t id)
@@ -465,8 +467,11 @@ static void add_resumable(struct client *c, const struct job_view *listed, struc
     l->has_held |= listed->hold != JOB_HOLD_NONE;
     if (listed->state != JOB_RUNNING || client_job(c, listed->id, &v, NULL) < 0)
         return;
-    if (json_is_true(json_object_get(v.json, "paused")))
-        job_ids_parse_arg(&l->paused, job_label(&v.facts).text);
+    if (!json_is_true(json_object_get(v.json, "paused")))
+        return;
+    job_ids_parse_arg(&l->paused, job_label(&v.facts).text);
+    if (listed->hold == JOB_HOLD_NONE)
+        job_ids_parse_arg(&l->only_paused, job_label(&v.facts).text);
 }
 
 static int find_resumable(const struct session *s, struct client *c, char *const *line,
@@ -512,6 +517,27 @@ static void turn_into_signal(const struct job_ids *paused, char ***line)
     strv_free(old);
 }
 
+static bool names_one_of(const struct job_ids *paused, const char *word)
+{
+    for (size_t i = 0; i < paused->count; i++) {
+        auto_free char *id = id_word(&paused->items[i]);
+        if (text_same(word + (word[0] == '#'), id))
+            return true;
+    }
+    return false;
+}
+
+/* A release fails for a job that is not held. */
+static void drop_ids(const struct job_ids *only_paused, char ***line)
+{
+    char **old = take_ptr(*line);
+    strv_add(line, old[0]);
+    for (size_t i = 1; old[i]; i++)
+        if (!names_one_of(only_paused, old[i]) || text_same(old[i - 1], "--root"))
+            strv_add(line, old[i]);
+    strv_free(old);
+}
+
 /* `line` is a release. Without a held job, which it needs, it becomes the signal. */
 static int continue_paused(const struct session *s, char ***line)
 {
@@ -535,6 +561,8 @@ static int continue_paused(const struct session *s, char ***line)
             return subcommand_fail(s, &e);
     }
     job_ids_confirm(s, "resumed", &l.paused, "");
+    if (!l.named.sweep)
+        drop_ids(&l.only_paused, line);
     return STATUS_OK;
 }
 
