@@ -1,4 +1,4 @@
-"""After a failure, a sweep has the files of a shell in which somebody has asked for the same runs.
+"""After a failure, a sweep has the files and output of a shell in which somebody has asked for the same runs.
 
 One task of each program in rerun_programs.yaml fails once. Without a request, it does not run again. With
 one, only that task runs again, and Divvy counts the runs and says that the first run's files remain.
@@ -20,6 +20,7 @@ from shell_ways import SMALL, logs, personal  # noqa: E402
 TASKS = 4
 FAILING = 2
 EPOCH = f"""
+echo task $1, epoch $2
 [ "$1.$2" = {FAILING}.2 ] && mkdir ~/failed 2>/dev/null || exit 0
 echo "RuntimeError: CUDA out of memory" >&2
 exit 1
@@ -29,6 +30,10 @@ PROGRAMS = {
     for name, keys in yaml.safe_load((harness.SOURCE / "tests/e2e/shell/rerun_programs.yaml").read_bytes()).items()
 }
 SHARE = "--gpu-mem 8G"
+QOS = "qos: {normal: {priority: 1, preempts: [spot]}, spot: {preempt: requeue}}\n"
+CAUSE_PREEMPTION = (
+    '"$@" || { divvy submit --qos normal --gpus 1 --output /dev/null -- true >/dev/null 2>&1; exec sleep 600; }'
+)
 
 
 @dataclasses.dataclass
@@ -48,6 +53,7 @@ RERUNS = {
     "retry": Rerun(then="retry 1"),
     "retries": Rerun(f"{SHARE} --retries 1"),
     "requeue": Rerun(launcher=("sh", "-c", '"$@" || divvy requeue $DIVVY_JOB_ID', "sh")),
+    "preemption": Rerun("--gpus 1 --qos spot", setting=QOS, launcher=("sh", "-c", CAUSE_PREEMPTION, "sh")),
     "oom_rerun": Rerun(setting="oom_rerun: on\n"),
     "auto": Rerun("--gpu-mem auto", launcher=("sh", "-c", 'divvy-probe -q --mem 1G --seconds 3 && "$@"', "sh")),
 }
@@ -56,13 +62,20 @@ CASES = list(itertools.product(RERUNS, PROGRAMS)) if os.environ.get("DIVVY_TEST_
 
 
 def results(project, statuses):
-    """The output is left out: a rerun appends to it or replaces it, as the user has asked."""
-    return {name: value for name, value in project.outcome(statuses).items() if not name.startswith("std")}
+    found = project.outcome(statuses)
+    for name in [name for name in found if name.startswith("std")]:
+        found[name] = [line for line in found[name].splitlines() if not line.startswith(b"divvy: ")]
+    return found
 
 
 def in_a_shell(project, rerun):
-    order = [*project.program.numbers, *[FAILING] * (rerun.runs - 1)]
-    statuses = {number: project.start_task(number).wait(harness.PATIENCE) for number in order}
+    """A job that starts again appends to its output. A copy is a new job, and replaces it."""
+    statuses = {number: project.start_task(number).wait(harness.PATIENCE) for number in project.program.numbers}
+    if rerun.runs > 1:
+        earlier = {path: b"" if rerun.then else path.read_bytes() for path in project.logs.glob(f"std*{FAILING}")}
+        statuses[FAILING] = project.start_task(FAILING).wait(harness.PATIENCE)
+        for path, text in earlier.items():
+            path.write_bytes(text + path.read_bytes())
     return results(project, list(statuses.values()))
 
 
