@@ -88,7 +88,7 @@ const char *job_name_param_mark(const json_t *unused, const char *name)
     return "";
 }
 
-bool job_name_add_params(struct text *t, const struct job_view *v)
+static bool add_params(struct text *t, const struct job_view *v, const json_t *unused)
 {
     json_t *values = json_object_get(v->json, "params"), *value;
     const char *name;
@@ -96,9 +96,14 @@ bool job_name_add_params(struct text *t, const struct job_view *v)
     {
         text_addf(t, " %s=", name);
         shell_quote_arg(t, json_is_string(value) ? json_string_value(value) : "");
-        text_add(t, job_name_param_mark(json_object_get(v->json, "unused_params"), name));
+        text_add(t, job_name_param_mark(unused, name));
     }
     return json_object_size(values);
+}
+
+bool job_name_add_params(struct text *t, const struct job_view *v)
+{
+    return add_params(t, v, json_object_get(v->json, "unused_params"));
 }
 
 /* Returns the line that bash runs, if the job is named after a program in that line; else NULL. */
@@ -119,12 +124,22 @@ static void add_shell_line(struct text *t, const char *name, const char *line)
         text_addf(t, " (%.*s…)", (int)(from - line), line);
 }
 
-char *job_name_in_full(const struct job_view *v)
+static char *full_name(const struct job_view *v, const json_t *unused)
 {
     struct text t = TEXT_INIT;
     job_name_add_with_args(&t, v->name, json_object_get(v->json, "params") ? NULL : v->argv);
-    job_name_add_params(&t, v);
+    add_params(&t, v, unused);
     return text_take(&t);
+}
+
+char *job_name_in_full(const struct job_view *v)
+{
+    return full_name(v, json_object_get(v->json, "unused_params"));
+}
+
+char *job_name_in_export(const struct job_view *v)
+{
+    return full_name(v, NULL);
 }
 
 char *job_name_in_table(const struct job_view *v, const struct screen *s)

@@ -31,6 +31,9 @@ char *job_name_in_full(const struct job_view *v);
 /* The same, but on a narrow terminal, which would cut them off, parameters replace the name. */
 char *job_name_in_table(const struct job_view *v, const struct screen *s);
 
+/* The full name without marks, for CSV and JSON, which list the unused parameters separately. */
+char *job_name_in_export(const struct job_view *v);
+
 /* Returns what follows the value of the parameter: a mark if the list `unused` has it, or else "". */
 const char *job_name_param_mark(const json_t *unused, const char *name);
 

@@ -386,6 +386,15 @@ char *job_params_mark_unused(const char *lists, char *const *before, char *const
     return text_take(&t);
 }
 
+char *job_params_without_marks(const char *lists)
+{
+    struct text t = TEXT_INIT;
+    auto_free char *copy = text_dup(lists);
+    for (char *rest = copy, *line; (line = strsep(&rest, "\n"));)
+        text_addf(&t, "%s%s", line + (*line == UNUSED_MARK), rest ? "\n" : "");
+    return text_take(&t);
+}
+
 bool job_params_has_unused(const char *lists)
 {
     static const char later[] = { '\n', UNUSED_MARK, '\0' };

@@ -48,6 +48,8 @@ void job_params_add_env(char ***env, json_t *values);
 
 /* Returns `lists` with the marks that are right once the command `before` is replaced by `after`. */
 char *job_params_mark_unused(const char *lists, char *const *before, char *const *after);
+/* Returns `lists` as a submission has them. Caller frees. */
+char *job_params_without_marks(const char *lists);
 /* `lists` may be NULL. */
 bool job_params_has_unused(const char *lists);
 /*

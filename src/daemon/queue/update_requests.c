@@ -8,6 +8,7 @@
 #include "base/location/id_prefix.h"
 #include "base/environment.h"
 #include "base/macros.h"
+#include "core/job/job_params.h"
 #include "core/sched/overtime/overtime.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/jobs/changed_by.h"
@@ -500,6 +501,8 @@ static int export_copy(struct daemon *d, struct route_call *c, struct err *e)
     if (r < 0)
         return r;
     free((char *)take_ptr(spec.dependency));
+    auto_free char *stored = (char *)take_ptr(spec.params);
+    spec.params = stored ? job_params_without_marks(stored) : NULL;
     return route_reply(c, job_spec_to_json(&spec, true));
 }
 

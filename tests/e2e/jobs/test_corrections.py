@@ -2,10 +2,12 @@
 
 import csv
 import pathlib
+import shutil
 
 import pytest
 
 import harness
+from git_projects import repository
 
 RESUME = "--sweep", "--failed"
 
@@ -58,6 +60,9 @@ def test_a_value_that_the_corrected_command_omits_is_marked(divvy):
     assert lines(divvy, 1) == ["0.01 1", "0.01 2", "0.05 1", "0.05 2"]
     found = rows(divvy, 1)
     assert [(row["unused_params"], row["runs"]) for row in found] == [("", "1"), ("", "1"), ("lr", "2"), ("lr", "1")]
+    assert found[3]["name"].endswith(" lr=0.1 seed=2 hidden=x")
+    assert "(unused)" not in divvy.run("show", "--sweep", "--json", 1).stdout
+    assert divvy.ask("POST", "/v1/jobs/5/copy", {})[1]["params"] == "lr=0.01,0.1\nseed=1,2\nhidden=x"
     assert found[3]["corrected_command"].endswith(" 0.05 2")
     assert [task["unused_params"] for task in divvy.json("show", "--sweep", 1)["tasks"]] == [[], [], ["lr"], ["lr"]]
     table = harness.on_terminal([divvy.client, "show", "1"], divvy.env, columns=160)
@@ -84,6 +89,42 @@ def test_a_copy_says_that_it_runs_the_old_script(divvy, box):
     job = ended(divvy, "job.sh")
     assert "job.sh as it was first submitted" in divvy.run("submit", "--again", job).stderr
     assert "first submitted" not in divvy.run("submit", "--again", job, "--", "bash", "job.sh").stderr
+
+
+def test_a_restored_dependent_says_that_it_runs_the_old_script(divvy, box):
+    (box.folder / "after.sh").write_text("#!/bin/bash\necho old\n")
+    job = divvy.submit("--hold", "--", "test", "-e", "fixed")
+    dependent = divvy.submit("-d", f"afterok:{job}", "after.sh")
+    divvy.run("release", job)
+    divvy.wait_state(dependent, "cancelled")
+    (box.folder / "after.sh").write_text("#!/bin/bash\necho new\n")
+    (box.folder / "fixed").touch()
+    assert "job scripts as first submitted" in divvy.run("submit", "--again", job, "--failed").stderr
+    assert lines(divvy, dependent) == ["old"]
+
+
+def test_the_copy_of_a_batch_file_keeps_the_corrections_of_its_lines(divvy, box):
+    (box.folder / "train.sh").write_text('echo $1 $V; [ "$1$V" != bold ]')
+    (box.folder / "jobs.txt").write_text("sh train.sh a\nsh train.sh b\n--array 1-2 -- sh train.sh c\n")
+    divvy.run("submit", "--env", "V=old", "--batch", "jobs.txt")
+    assert lines(divvy, 1) == ["a old", "b old", "c old", "c old"]
+    ended(divvy, "--again", 2, "--env", "V=new")
+    copied = divvy.run("submit", "--again", 1, "--sweep")
+    assert lines(divvy, copied.stdout.split()[0]) == ["a old", "b new", "c old", "c old"]
+    assert "original" not in copied.stderr
+
+
+@pytest.mark.skipif(not shutil.which("git"), reason="git is not here")
+def test_a_new_snapshot_replaces_that_of_each_latest_run(divvy, box):
+    files = {"train.sh": "echo first; false", "jobs.txt": "sh train.sh\nsh train.sh\n"}
+    project = repository(box.folder.resolve() / "net", files)
+    divvy.run("submit", "--snapshot", "--batch", "jobs.txt", cwd=project)
+    assert lines(divvy, 1) == ["first", "first"]
+    (project / "train.sh").write_text("echo second")
+    ended(divvy, "--again", 2, "--snapshot")
+    (project / "train.sh").write_text("echo third")
+    copies = divvy.run("submit", "--again", 1, "--sweep", "--snapshot").stdout.split()
+    assert lines(divvy, copies[0]) == ["third", "third"]
 
 
 @pytest.mark.parametrize(
@@ -120,8 +161,8 @@ def test_retry_repeats_only_the_failures_of_a_sweep(divvy, box):
     assert sorted((box.folder / "log").read_text().split()) == ["line", "task", "task"]
 
 
-@pytest.mark.parametrize("held", [False, True])
-def test_show_calls_a_job_paused_until_resume_continues_it(divvy, box, held):
+@pytest.mark.parametrize("held, by_id", [(False, False), (True, False), (True, True)])
+def test_show_calls_a_job_paused_until_resume_continues_it(divvy, box, held, by_id):
     job = divvy.submit("--", "sh", "-c", "echo $$ >new; mv new pid; until [ -e go ]; do sleep 0.1; done")
     divvy.wait_state(job, "running")
     harness.until((box.folder / "pid").exists, "the job's PID")
@@ -132,7 +173,7 @@ def test_show_calls_a_job_paused_until_resume_continues_it(divvy, box, held):
     divvy.start()
     assert divvy.run("show", job).stdout.splitlines()[0].endswith("paused")
     jobs = [job, divvy.submit("--hold", "--", "true")] if held else [job]
-    divvy.run("resume")
+    divvy.run("resume", *(jobs if by_id else []))
     assert "paused" not in divvy.show(job)
     (box.folder / "go").touch()
     divvy.run("wait", *jobs)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/strv.h"
 #include "client/submit/correction.h"
 #include "cmd/divvy/jobs/submit_list.h"
 #include "base/location/id_prefix.h"
@@ -16,6 +17,7 @@
 #include "client/submit/freeze_job.h"
 #include "client/submit/gpu_fraction.h"
 #include "client/submit/overwritten_variables.h"
+#include "client/submit/param_warnings.h"
 #include "client/submit/submission.h"
 #include "client/submit/submit_notice.h"
 #include "cmd/divvy/sweep/resume.h"
@@ -25,6 +27,7 @@
 #include "core/job/job_params.h"
 #include "slurm/client/submit_command.h"
 #include "core/messages/reason.h"
+#include "host/snapshot/manifest.h"
 
 #define KEY_QUIET 'q'
 #define KEY_WAIT 'W'
@@ -402,7 +405,7 @@ static void note_omitted_runs(struct client *c, const struct job_view *member, b
     if (sweep_read(c, member, batch ? SWEEP_OF_BATCH : SWEEP_OF_ARRAY, &sweep, NULL) < 0)
         return;
     for (size_t i = 0; i < sweep.count; i++) {
-        if (sweep.tasks[i].run_id == sweep.tasks[i].id)
+        if (!sweep.tasks[i].array_id || sweep.tasks[i].run_id == sweep.tasks[i].id)
             continue;
         subcommand_note("this copies the original tasks, not reruns such as %s%" PRIu64
                         "; a correction made in a rerun applies only if you repeat it",
@@ -415,6 +418,18 @@ static bool names_tasks(const json_t *change)
 {
     const char *array = json_get_text(change, "array");
     return array && array[0] != '%';
+}
+
+/* With --snapshot, each source moves from its own snapshot, which a rerun may have renewed. */
+static void name_old_snapshot(struct client *c, uint64_t source, json_t *copy)
+{
+    AUTO(job_view) struct job_view v = { .id = 0 };
+    const char *to = json_get_text(json_object_get(copy, "snapshot"), "to");
+    if (client_job(c, source, &v, NULL) < 0 || !v.cwd) /* The copy then fails too. */
+        return;
+    auto_free char *from = snapshot_of_path(v.cwd);
+    if (from && to)
+        json_put(copy, "snapshot", json_pack("{ssss}", "from", from, "to", to));
 }
 
 /* Copies `sources`, of which `first` is the view of the first. */
@@ -434,8 +449,13 @@ static int copy_latest_runs(const struct session *s, struct client *c,
         return remote_job_export_copy(s, c, first->id, json_array_get(copies, 0));
     if (sources->count == 1 && !copies_batch(call, v))
         return submit_copy(s, c, call, first, json_array_get(copies, 0));
-    for (size_t i = 0; i < sources->count; i++)
+    for (size_t i = 0; i < sources->count; i++) {
         json_put_u64(json_array_get(copies, i), "id", sources->items[i].id);
+        if (call->linked)
+            name_old_snapshot(c, sources->items[i].id, json_array_get(copies, i));
+    }
+    if (!call->failed && copies_batch(call, v))
+        note_omitted_runs(c, v, true);
     int status = batch_submit_copies(s, c, copies, call->quiet, &batch_id);
     if (status != STATUS_OK)
         return status;
@@ -443,32 +463,23 @@ static int copy_latest_runs(const struct session *s, struct client *c,
     return call->wait ? wait_for_end(s, c, batch_id, true) : STATUS_OK;
 }
 
-/* Copies `v` as it was submitted, with its array or batch file. */
+/* Copies `v` as it was submitted, with its array. Of a batch, only dependents remain to be restored. */
 static int copy_original(const struct session *s, struct client *c, const struct submit_call *call,
                          const struct job_view *v, json_t *change)
 {
-    bool batch = copies_batch(call, v);
-    uint64_t batch_id = 0;
     if (remote_job_exports_copy(s))
         return remote_job_export_copy(s, c, v->id, change);
     if (!call->failed && !names_tasks(change))
-        note_omitted_runs(c, v, batch);
-    int status =
-        batch ? batch_resubmit(s, c, v, call->failed, change, call->quiet, &batch_id) : STATUS_OK;
-    if (status != STATUS_OK)
-        return status;
-    if (!batch_id) /* also if only the dependents of a batch remain to be restored */
-        return submit_copy(s, c, call, v, change);
-    note_what_is_kept(c, call, v, change);
-    return call->wait ? wait_for_end(s, c, batch_id, true) : STATUS_OK;
+        note_omitted_runs(c, v, false);
+    return submit_copy(s, c, call, v, change);
 }
 
-/* The copy of a whole sweep is one new sweep, so it cannot have several sources. */
+/* The copy of a whole array is one new array, so it cannot have several sources. */
 static bool copies_reruns(const struct submit_call *call, const struct job_view *v,
                           const struct job_ids *sources, const json_t *change)
 {
     if (copies_batch(call, v))
-        return call->failed && sources->count;
+        return sources->count;
     if (sources->count > 1)
         return call->failed || names_tasks(change);
     return sources->count && sources->items[0].id != (v->array_id ? v->array_id : v->id);
@@ -525,6 +536,16 @@ static int submit_copies(const struct session *s, struct client *c, struct submi
     return copy_job(s, c, call, &v, change);
 }
 
+/* A copy from another server is a new submission, so none of its values is marked as unused. */
+static void warn_of_params(const struct job_spec *spec)
+{
+    char **warnings = NULL;
+    param_warnings_find(spec, NULL, &warnings);
+    for (size_t i = 0; warnings && warnings[i]; i++)
+        subcommand_note("%s", warnings[i]);
+    strv_free(warnings);
+}
+
 static int submit_copy_from_server(const struct session *s, const struct submit_call *call)
 {
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
@@ -538,6 +559,7 @@ static int submit_copy_from_server(const struct session *s, const struct submit_
         return status;
     client_set_fail_fast(c, call->wait);
     correction_note_old_script(&spec.command, NULL);
+    warn_of_params(&spec);
     status = submission_send(s, c, &spec, &job);
     if (status == STATUS_OK)
         status = print_submitted(s, c, call, &spec, &job);

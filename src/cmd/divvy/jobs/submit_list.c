@@ -10,8 +10,6 @@
 #include "base/strv.h"
 #include "base/parse/text_file.h"
 #include "cmd/divvy/jobs/submit_list_warnings.h"
-#include "cmd/divvy/sweep/sweep.h"
-#include "client/command/job_ids.h"
 #include "client/render/job_status_message.h"
 #include "core/job/output/shared_outputs.h"
 #include "config/script_directives.h"
@@ -357,39 +355,6 @@ static int send_file(const struct session *s, struct batch *b)
     }
     report_partial(b, json_array_size(accepted.ids), jobs);
     return subcommand_fail(s, &e);
-}
-
-/* The jobs to copy, as POST /v1/batch/again takes them. */
-struct copies {
-    json_t *jobs, *change;
-    bool failed; /* divvyd then selects the tasks of an array */
-    uint64_t id; /* the last job or array in `jobs` */
-};
-
-static void add_copy(const struct job_view *v, void *arg)
-{
-    struct copies *l = arg;
-    uint64_t id = v->array_id ? v->array_id : v->id;
-    bool needs_rerun = sweep_is_unsuccessful(job_view_latest_state(v));
-    if (id == l->id || (l->failed && !needs_rerun))
-        return;
-    json_t *job = json_copy(l->change);
-    json_put_u64(job, "id", id);
-    json_add(l->jobs, job);
-    l->id = id;
-}
-
-int batch_resubmit(const struct session *s, struct client *c, const struct job_view *member,
-                   bool failed, json_t *change, bool quiet, uint64_t *ret_batch_id)
-{
-    struct err e = ERR_INIT;
-    auto_json json_t *jobs = json_array();
-    struct copies l = { .jobs = jobs, .change = change, .failed = failed };
-    struct job_filter f = { .fold = true };
-    f.states = failed ? JOB_STATES_ENDED & ~(1u << JOB_COMPLETED) : (1u << JOB_STATES) - 1;
-    if (job_ids_each_of_batch(c, member, f, add_copy, &l, &e) < 0)
-        return subcommand_fail(s, &e);
-    return batch_submit_copies(s, c, jobs, quiet, ret_batch_id);
 }
 
 /* Returns the body of one request, and advances *next. Each copy may carry an environment. */

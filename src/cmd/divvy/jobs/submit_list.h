@@ -24,13 +24,9 @@ int batch_submit(const struct session *s, const char *file, const struct submiss
                  bool quiet);
 
 /*
- * Submits copies of the jobs of `member`'s batch file, or with `failed` of those whose latest run
- * ended without completing, as a new batch, and prints their IDs. Returns an exit status.
- * *ret_batch_id is 0 if there were none.
+ * Submits copies as a new batch, and prints their IDs. `jobs` is a list of changes, each with the "id"
+ * of the job or array to copy. Returns an exit status.
  */
-int batch_resubmit(const struct session *s, struct client *c, const struct job_view *member,
-                   bool failed, json_t *change, bool quiet, uint64_t *ret_batch_id);
-/* The same for `jobs`, a list of changes, each with the "id" of the job or array to copy. */
 int batch_submit_copies(const struct session *s, struct client *c, const json_t *jobs, bool quiet,
                         uint64_t *ret_batch_id);
 

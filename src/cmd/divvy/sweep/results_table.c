@@ -135,7 +135,7 @@ static size_t draw_rows(const struct sweep *s, const struct task_results *l,
             table_cell(&t, NULL);
         table_cellf(&t, "%" PRIu32, r->runs);
         if (by_name)
-            table_cell(&t, r->name);
+            table_cell(&t, r->marked_name);
         json_object_foreach(columns, name, value)
         {
             add_value(&t, r, name);

@@ -61,6 +61,15 @@ static int find_latest_runs(struct client *c, const struct job_view *v, const ch
     return r;
 }
 
+static void add_lines(const struct sweep *batch, struct job_ids *ret)
+{
+    for (const struct sweep_task *t = batch->tasks; t < batch->tasks + batch->count; t++) {
+        bool is_later_task = t->array_id && t > batch->tasks && t[-1].array_id == t->array_id;
+        if (!is_later_task)
+            job_ids_add(ret, t->array_id ? t->array_id : t->run_id);
+    }
+}
+
 int resume_find_sources(struct client *c, const struct job_view *v,
                         const struct resume_selection *wanted, struct job_ids *ret, struct err *e)
 {
@@ -70,9 +79,8 @@ int resume_find_sources(struct client *c, const struct job_view *v,
     int r = sweep_read(c, v, wanted->batch ? SWEEP_OF_BATCH : SWEEP_OF_ARRAY, &sweep, e);
     if (r == 0 && wanted->failed)
         sweep_add_targets(&sweep, SWEEP_UNSUCCESSFUL, ret);
-    for (size_t i = 0; r == 0 && !wanted->failed && i < sweep.count; i++)
-        if (!sweep.tasks[i].array_id || sweep.tasks[i].array_id == sweep.tasks[i].id)
-            job_ids_add(ret, sweep.tasks[i].id);
+    else if (r == 0)
+        add_lines(&sweep, ret);
     return r;
 }
 

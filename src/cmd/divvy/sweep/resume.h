@@ -18,7 +18,7 @@ struct resume_selection {
 
 /*
  * Appends the jobs and arrays that have the latest runs of the selected tasks of `v`, with the tasks'
- * indices where they are needed. For all of a batch file, it appends the original lines.
+ * indices where they are needed. For all of a batch file, a line with an array stays that array.
  */
 int resume_find_sources(struct client *c, const struct job_view *v,
                         const struct resume_selection *wanted, struct job_ids *ret, struct err *e);

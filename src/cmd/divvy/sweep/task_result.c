@@ -24,6 +24,7 @@ void task_result_done(struct task_result *r)
     json_decref(r->unused_params);
     free(r->corrected_command);
     free(r->name);
+    free(r->marked_name);
     free(r->output);
     free(r->last_line);
     free(r->error);
@@ -133,7 +134,8 @@ void task_result_make(const struct job_view *v, struct task_result *ret)
         .unused_params = json_incref(json_object_get(v->json, "unused_params")),
         .corrected_command = corrected_command_of(v),
         .runs = runs_of(v),
-        .name = job_name_in_full(v),
+        .name = job_name_in_export(v),
+        .marked_name = job_name_in_full(v),
         .reason = reason_of(v),
     };
     const json_t *record = json_object_get(v->json, "result");
