@@ -1,4 +1,5 @@
 command = static_library('command',
+  'advice.c',
   'cluster.c',
   'date_range.c',
   'interrupt.c',

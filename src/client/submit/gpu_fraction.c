@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/macros.h"
+#include "client/command/advice.h"
 #include "client/command/cluster.h"
 #include "core/gpu/gpu_model_match.h"
 #include "core/gpu/shared_gpu_capacity.h"
@@ -52,9 +53,9 @@ static int find_size(const struct inventory *inv, const char *type, uint32_t ppm
         return err_set(e, -EINVAL, "the queue has no GPU%s%.64s; 'divvy gpus' lists the GPUs",
                        type[0] ? " of type " : "", type);
     if (!divisible && !noted)
-        subcommand_note("a fraction in --gpus gets a whole GPU, because the %s is neither shared "
-                        "nor partitioned; see divvy-mode(1)",
-                        gpu_model_short_name(first));
+        advice_print("a fraction in --gpus gets a whole GPU, because the %s is neither shared "
+                     "nor partitioned; see divvy-mode(1)",
+                     gpu_model_short_name(first));
     noted |= !divisible;
     *ret_bytes = bytes;
     return 0;

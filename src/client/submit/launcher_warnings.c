@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
-#include "client/command/subcommand.h"
+#include "client/command/advice.h"
 #include "client/submit/distributed_launcher.h"
 #include "slurm/client/submit_command.h"
 
@@ -74,8 +74,8 @@ static void warn_of_idle_nodes(const struct job_spec *s)
     if (!s->argv[1] && text_same(s->argv[0], "/bin/sh")) /* --when has no command */
         return;
     if (!spreads_over_nodes(s))
-        subcommand_note("the job starts only on its first node; to start a program on each node, "
-                        "put srun before it");
+        advice_print("the job starts only on its first node; to start a program on each node, "
+                     "put srun before it");
 }
 
 static bool requests_several_parts(const struct request *r)
@@ -98,10 +98,10 @@ void launcher_warnings_print(const struct job_spec *s)
     if (text)
         launcher = gpu_launcher_in_script(text);
     if (text_same(launcher, "deepspeed") && !passes_port(s->argv, s->script ? s->script : text))
-        subcommand_note("deepspeed ignores MASTER_PORT, and fails if another job has the same "
-                        "port; in a script or sh -c '...', add --master_port $MASTER_PORT");
+        advice_print("deepspeed ignores MASTER_PORT, and fails if another job has the same "
+                     "port; in a script or sh -c '...', add --master_port $MASTER_PORT");
     if (launcher && requests_several_parts(r))
-        subcommand_note("%s cannot train on %u slices together: NCCL cannot connect MIG slices; "
-                        "request one larger slice, or whole GPUs (--gpus 2)",
-                        launcher, r->count);
+        advice_print("%s cannot train on %u slices together: NCCL cannot connect MIG slices; "
+                     "request one larger slice, or whole GPUs (--gpus 2)",
+                     launcher, r->count);
 }

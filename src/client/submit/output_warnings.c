@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "client/command/subcommand.h"
+#include "client/command/advice.h"
 
 /* The first directory of the path that is missing, if the user may not create it. Caller frees. */
 static char *find_uncreatable(const char *cwd, const char *output)
@@ -40,7 +40,7 @@ void output_warnings_print(const struct job_spec *s)
         return;
     printed = true;
     text_make_printable(missing);
-    subcommand_note("the output needs the directory %.200s, which does not exist and which you "
-                    "cannot create; the job cannot start without it",
-                    missing);
+    advice_print("the output needs the directory %.200s, which does not exist and which you "
+                 "cannot create; the job cannot start without it",
+                 missing);
 }

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/location/id_prefix.h"
 #include "base/paths.h"
+#include "client/command/advice.h"
 #include "client/command/short_help.h"
 #include "client/command/cluster.h"
 #include "client/command/interrupt.h"
@@ -81,7 +82,7 @@ static void report_sooner(struct client *c, const struct job_view *v)
     if (client_why(c, v->id, &why, NULL) < 0)
         return;
     for (size_t i = 0; why.sooner && why.sooner[i]; i++)
-        subcommand_note("it would start sooner with %s", why.sooner[i]);
+        advice_print("it would start sooner with %s", why.sooner[i]);
     why_view_done(&why);
 }
 
@@ -99,9 +100,9 @@ static void report_enclosing_job(struct client *c)
         job_view_add_id(&t, &outer);
         text_add(&t, ", which keeps ");
         placement_add_text(&t, &outer.place);
-        subcommand_note("you are inside job #%s until it ends; to use that, run your command "
-                        "directly",
-                        t.buf);
+        advice_print("you are inside job #%s until it ends; to use that, run your command "
+                     "directly",
+                     t.buf);
     }
     job_view_done(&outer);
 }

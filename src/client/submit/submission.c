@@ -1,4 +1,5 @@
 /* Builds a job from the command line and a script, checks it and submits it. */
+#include "client/command/advice.h"
 #include "client/submit/submission.h"
 
 #include <errno.h>
@@ -134,11 +135,11 @@ static int refuse_plain_text(char *const *command, const char *before, struct er
 static void warn_of_directives(const char *path, const struct script_options *o, const char *mark)
 {
     if (o->warning)
-        subcommand_note("%s:%u: %s", path, o->warning_line, o->warning);
+        advice_print("%s:%u: %s", path, o->warning_line, o->warning);
     if (o->near_line)
-        subcommand_note("%s:%u: this line is ignored; it must begin with %s, in capital letters, "
-                        "and a plain space",
-                        path, o->near_line, mark);
+        advice_print("%s:%u: this line is ignored; it must begin with %s, in capital letters, "
+                     "and a plain space",
+                     path, o->near_line, mark);
 }
 
 /* Reads the #DIVVY directives, which the command line overrides. */
@@ -154,9 +155,8 @@ static int read_divvy_options(char *const *command, const char *before, const ch
         return refuse_plain_text(command, before, e);
     warn_of_directives(path, words, "#DIVVY");
     if (words->late_line)
-        subcommand_note(
-            "%s:%u: this #DIVVY line is ignored, because it comes after the first command", path,
-            words->late_line);
+        advice_print("%s:%u: this #DIVVY line is ignored, because it comes after the first command",
+                     path, words->late_line);
     return job_options_parse_directives(path, words->argv, words->lines, words->count, ret, e);
 }
 
@@ -205,11 +205,11 @@ static int read_sbatch_options(const char *path, const char *text, size_t len, b
     if (r == 0 && first)
         r = sbatch_check_names(path, &found, e);
     if (r == 0 && note)
-        subcommand_note("%s", note);
+        advice_print("%s", note);
     if (r == 0)
         warn_of_directives(path, &found, "#SBATCH");
     if (r == 0 && found.late_line)
-        subcommand_note(
+        advice_print(
             "%s:%u: this #SBATCH line is ignored, because it comes after the first command", path,
             found.late_line);
     return r < 0 ? r
@@ -267,9 +267,9 @@ static int read_sbatch_defaults(const char *path, const char *text, size_t len, 
         r = check_sbatch_mode(path, found.lines[i], found.argv[i], e);
         later |= !strcasecmp(found.argv[i], "hetjob") || !strcasecmp(found.argv[i], "packjob");
         if (own_gpu && sbatch_adds_to_gres(one.argv))
-            subcommand_note("%s:%u: Slurm combines this line with your other GPU request; to "
-                            "replace it, remove the line",
-                            path, found.lines[i]);
+            advice_print("%s:%u: Slurm combines this line with your other GPU request; to "
+                         "replace it, remove the line",
+                         path, found.lines[i]);
         if (later || sbatch_translate(path, &one, true, &translated, &note, NULL) < 0)
             continue; /* such as --nodes=2 */
         for (size_t k = 0; k < translated.count; k++)
@@ -351,7 +351,7 @@ static void warn(const struct submission *s, const char *text)
     if (s->warnings)
         strv_add(s->warnings, text);
     else if (!s->quiet)
-        subcommand_note("%s", text);
+        advice_print("%s", text);
 }
 
 static int apply_shell(const struct session *session, const struct submission *s,
@@ -408,15 +408,15 @@ static int make_spec(const struct session *session, const struct submission *s, 
     if (!slurm)
         server_outputs_keep(ret, session->root);
     if (where.no_mail && !slurm && !s->quiet)
-        subcommand_note("--mail-type: no mail will be sent, because this server has no sendmail; "
-                        "%s--on-end COMMAND can notify you instead",
-                        strcmp(subcommand_message_prefix, "sbatch") == 0 ? "in a script, #DIVVY "
-                                                                         : "");
+        advice_print("--mail-type: no mail will be sent, because this server has no sendmail; "
+                     "%s--on-end COMMAND can notify you instead",
+                     strcmp(subcommand_message_prefix, "sbatch") == 0 ? "in a script, #DIVVY "
+                                                                      : "");
     const char *named = options.values[OPT_ENV].value;
     if (named && !s->quiet && !strcasestr(named, "none") && !ret->srun_tasks &&
         !ret->container.image && getenv("PATH") && !environment_find(ret->env, "PATH"))
-        subcommand_note("with --env NAME, the job gets none of your other variables, not even "
-                        "PATH; add --env all to keep them, or --env none if that is intended");
+        advice_print("with --env NAME, the job gets none of your other variables, not even "
+                     "PATH; add --env all to keep them, or --env none if that is intended");
     if (left_out && !s->quiet)
         subcommand_note("left out of the job's environment because they are not UTF-8: %s",
                         left_out);
@@ -470,7 +470,7 @@ static void keep_shared_output(struct job_spec *spec)
     if (!note)
         return;
     spec->append = true;
-    subcommand_note("%s", note);
+    advice_print("%s", note);
 }
 
 /* -ENOENT or -EACCES: the job is certain to fail. */
@@ -501,7 +501,7 @@ static void warn_of_variable(const struct session *session, const struct submiss
         return;
     auto_free char *before = typed_before(session, s);
     shell_quote_bash_command(&t, spec->argv, NULL);
-    subcommand_note(
+    advice_print(
         "%s is passed literally, because no shell runs the command; to expand it: %s -- %s",
         variable, before, t.buf);
 }
@@ -672,5 +672,5 @@ void submission_warn_no_gpu(const struct job_spec *spec, uint64_t id)
     if (!job_may_have_forgotten_gpu(&spec->facts))
         return;
     job_format_no_gpu_hint(&t, id);
-    subcommand_note("%s", t.buf);
+    advice_print("%s", t.buf);
 }

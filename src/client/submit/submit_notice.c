@@ -6,7 +6,7 @@
 #include "base/cleanup.h"
 #include "base/macros.h"
 #include "base/text.h"
-#include "client/command/subcommand.h"
+#include "client/command/advice.h"
 
 #define BENEFICIARIES " for a booking, a scheduled service, maintenance or an earlier reservation"
 
@@ -34,5 +34,5 @@ void submit_notice_print(const char *note)
         words = text_fmt("%.*s%s%s", (int)(found - old), old, phrases[i].brief,
                          found + strlen(phrases[i].full));
     }
-    subcommand_note("%s", words);
+    advice_print("%s", words);
 }

@@ -4,7 +4,7 @@
  * squeue, scancel, sbatch, sinfo, scontrol, sacct and the others are one program that dispatches on
  * argv[0] to the command_* function of that name. Their output (slurm/format) and exit codes match
  * Slurm 22.05, because programs depend on both. An option that has no meaning on a single node is
- * ignored with a warning on standard error.
+ * ignored: with a warning if it selects jobs or nodes, and otherwise with advice (advice.h).
  */
 #ifndef DIVVY_CMD_SLURM_COMMAND_H
 #define DIVVY_CMD_SLURM_COMMAND_H

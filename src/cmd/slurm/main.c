@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/macros.h"
+#include "client/command/advice.h"
 
 static const struct {
     const char *name;
@@ -37,6 +38,7 @@ static int run(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
+    advice_needs_terminal = true;
     (void)signal(SIGPIPE, SIG_IGN);                    /* cannot fail */
     if (argc > 1 && strstr(argv[0], "slurm-commands")) /* slurm-commands squeue ... */
         return run(argc - 1, argv + 1);

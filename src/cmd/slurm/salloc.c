@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/strv.h"
+#include "client/command/advice.h"
 #include "slurm/options/sbatch_translate.h"
 #include "client/command/subcommand.h"
 #include "cmd/slurm/command.h"
@@ -158,7 +159,7 @@ static int run(struct call *c, const char *const *command, char **words)
     struct err e = ERR_INIT;
     if (sbatch_translate(command_name, &c->options, false, &ours, &note, &e) < 0)
         return command_fail("%s", e.text);
-    if (note)
+    if (note && advice_is_wanted())
         command_note("%s", note);
     strv_add(&line, "run");
     for (size_t i = 0; i < ours.count; i++) {

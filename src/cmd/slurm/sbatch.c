@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/parse/text_file.h"
+#include "client/command/advice.h"
 #include "client/render/job_status_message.h"
 #include "slurm/options/sbatch_translate.h"
 #include "client/rpc/single_request.h"
@@ -23,7 +24,7 @@
 static const char help[] =
     "Usage: sbatch [OPTIONS] SCRIPT [ARGUMENT...]\n"
     "Submits a Slurm batch script to Divvy's queue. Options and #SBATCH lines work as in Slurm;\n"
-    "those without meaning on a single node are ignored with a warning.\n"
+    "those without meaning on a single node are ignored, with a warning on a terminal.\n"
     "  --wrap COMMAND   run a command, not a script       --parsable   print only the job ID\n"
     "  -W, --wait       wait until the job ends           --test-only  check without submitting\n"
     "The other options are those of divvy submit --help, under Slurm's names.\n";
@@ -178,9 +179,10 @@ static int submit(const struct call *c, const struct job_spec *spec)
         report_variables(c);
         return EXIT_FAILURE;
     }
-    if (job.note && !c->quiet)
+    bool advises = !c->quiet && advice_is_wanted();
+    if (advises && job.note)
         command_note("%s", job.note);
-    if (!c->quiet && !c->parsable && job_may_have_forgotten_gpu(&spec->facts))
+    if (advises && !c->parsable && job_may_have_forgotten_gpu(&spec->facts))
         command_note("job %" PRIu64 " runs without a GPU; for one: sbatch --gpus=1", job.id);
     if (c->parsable)
         text_addf(&t, "%" PRIu64 "\n", job.id);

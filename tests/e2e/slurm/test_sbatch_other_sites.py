@@ -2,6 +2,7 @@
 import json
 
 import harness
+from terminal import Terminal
 
 
 def slurm(box, name, *words):
@@ -15,9 +16,12 @@ def sbatch(box, header, *words):
 
 def test_names_of_another_site_are_noted_and_ignored(box, divvy):
     done = sbatch(box, "-A abc@v100 --qos=gpu_long --hwctrs likwid --gpu_cmode=shared --gres=gpu:1")
+    assert done.stderr == ""
+    terminal = Terminal(divvy, "-o", "/dev/null", box.folder / "job.sh", program=[harness.PROGRAMS / "srun/sbatch"])
+    assert terminal.end() == 0
     for note in ("--account=abc@v100 is ignored", "--qos=gpu_long is ignored: this server has no QOS", "--hwctrs",
                  "--gpu_cmode"):
-        assert note in " ".join(done.stderr.split())
+        assert note in " ".join(terminal.seen.split())
     job = divvy.wait(int(done.stdout))
     assert (job["state"], job["account"], job["qos"]) == ("completed", job["user"], "normal")
     assert slurm(box, "srun", "-A", "abc", "--gpus=1", "divvy-probe").returncode == 0

@@ -129,12 +129,6 @@ def test_a_script_in_an_old_encoding_is_converted_as_its_refusal_says(slurm, box
     assert slurm("sbatch -W -o log NEW; cat log").stdout.endswith("\nGröße\n")
 
 
-def test_what_one_machine_does_not_have_is_named_and_does_no_harm(slurm):
-    done = slurm("sbatch --parsable -p main --comment 'rule x' --wckey=w --wrap true")
-    assert done.stdout.strip().isdigit()
-    assert all(word in done.stderr for word in ("--partition", "--comment", "--wckey"))
-
-
 def test_squeue_and_scancel(slurm, divvy):
     runs = submitted(slurm, "-J train --gres=gpu:1 -t 10 --wrap 'sleep 60'")
     held = submitted(slurm, "-H -J later --wrap true")
@@ -200,11 +194,6 @@ def test_an_operator_cancels_the_jobs_of_others(slurm, divvy):
     for user, state in (2, "pending"), (1, "cancelled"):  # bin and daemon
         slurm(f"setpriv --reuid={user} --regid={user} --init-groups scancel -u root", int(state == "pending"))
         assert divvy.show(held)["state"] == state
-
-
-def test_who_forgot_the_gpu_learns_sbatch_s_option(slurm):
-    assert slurm("sbatch --wrap 'python3 -c \"import torch\"'").stderr == \
-        "sbatch: job 1 runs without a GPU; for one: sbatch --gpus=1\n"
 
 
 @pytest.mark.parametrize("line, status", [

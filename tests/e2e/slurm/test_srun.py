@@ -25,7 +25,7 @@ def test_a_script_runs_once_and_srun_on_every_slice(divvy, box):
     assert divvy.wait(job)["state"] == "completed"
     lines = log.read_text().splitlines()
     assert lines.count("once 4") == 1
-    assert sum("--cpu-bind, --mpi" in line for line in lines) == 1
+    assert len(lines) == 5  # as in Slurm, the log has no remark on the options
     said = sorted(line.split() for line in lines if line[1:3] == "/4")
     assert [(s[0], s[1]) for s in said] == [(f"{i}/4", str(i)) for i in range(4)]
     assert all(s[2:5] == ["a", "b", "/"] for s in said)

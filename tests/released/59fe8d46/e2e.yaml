@@ -63,3 +63,10 @@
     - [test_between, 'assert divvy.show(other)["place"][0]["gpu"] != gpu', 'assert not card(divvy, gpu)["quarantine"]']
     - [test_verify, '(True, "leak:4096", "back", "4.0 GiB in use by no process"),', '']
     - [test_verify_all, 'def test_a_gpu_that_divvyd_disables_meanwhile_stays_out', 'def a_gpu_that_divvyd_disables_meanwhile_stays_out']
+- class: wording
+  cause: The Slurm commands give advice on standard error only if it is a terminal.
+  replace:
+    - [test_sbatch_other_sites, 'assert note in " ".join(done.stderr.split())', 'assert done.stderr == ""']
+    - [test_slurm_commands, 'assert all(word in done.stderr for word in ("--partition", "--comment", "--wckey"))', 'assert done.stderr == ""']
+    - [test_slurm_commands, '"sbatch: job 1 runs without a GPU; for one: sbatch --gpus=1\n"', '""']
+    - [test_srun, 'sum("--cpu-bind, --mpi" in line for line in lines) == 1', 'len(lines) == 5']

@@ -503,7 +503,7 @@ int main(int argc, char **argv)
         (void)puts("slurm 22.05.8 (srun of divvy " DIVVY_VERSION ")");
         return EXIT_SUCCESS;
     }
-    if (words.left_out.len && !words.silent) {
+    if (words.left_out.len && !words.silent && isatty(STDERR_FILENO)) {
         auto_free char *note =
             text_fmt("ignored, because it has no meaning here: %s", words.left_out.buf);
         say(note);
