@@ -299,13 +299,13 @@ class Cluster(contextlib.ExitStack):
             node.boot()
         return self
 
-    def configure(self, *options: str, settings: str = "") -> "Cluster":
+    def configure(self, *options: str, settings: str = "", gpu_type: str = "") -> "Cluster":
         """Writes /etc/slurm for whole GPUs with `settings`, then applies each node's `divvy slurm conf --diff OPTIONS`."""
         conf, gres = BASICS.replace("CR_Core", "CR_Core_Memory") + SETTINGS + settings, ""
         for node in self.nodes:
             count = len(node.machine.status()["cards"])
-            conf += f"\nNodeName={node.name} CPUs=32 RealMemory=64000 Gres=gpu:{count}"
-            gres += f"NodeName={node.name} Name=gpu File=/dev/nvidia[0-{count - 1}]\n"
+            conf += f"\nNodeName={node.name} CPUs=32 RealMemory=64000 Gres=gpu:{gpu_type and gpu_type + ':'}{count}"
+            gres += f"NodeName={node.name} Name=gpu {gpu_type and f'Type={gpu_type} '}File=/dev/nvidia[0-{count - 1}]\n"
         (self.etc / "slurm.conf").write_text(f"{conf}\n{PARTITION}ALL TRESBillingWeights=CPU=1,GRES/gpu=64\n")
         (self.etc / "gres.conf").write_text(gres)
         (self.etc / "cgroup.conf").write_text(CGROUP_CONF)

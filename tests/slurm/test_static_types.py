@@ -287,8 +287,8 @@ def test_the_check_names_each_limit_until_its_commands_have_run(cluster):
         login.run("sh", "-c", one["next"][0])
     assert check() == (0, [])
     assert sorted(login.run("sacctmgr", "-nP", "show", "assoc", "user=bob", "format=partition,grptres,grptresmins").stdout.split()) == [
-        "mig||gres/gpu=2048,gres/mig=2048", f"|gres/gpu:{ONE}=2,gres/mig:1g.10gb=2|"]
-    jobs = [cluster.alice.submit("sleep 900", "--qos=strict", f"--gres=gpu:{ONE}:1") for _ in range(2)]
+        "mig||gres/gpu=2048,gres/unit:mem=16384", f"|gres/gpu:{ONE}=2,gres/mig:1g.10gb=2|"]
+    jobs = [cluster.alice.submit("sleep 900", "--qos=strict", request) for request in ("--slice=7g.80gb", f"--gres=gpu:{ONE}:1")]
     until(lambda: login.jobs()[jobs[0]] == "RUNNING" and "QOSMaxGRES" in shown(cluster, jobs[1], "Reason"), "one of two runs", every=0.5)
 
     login.systemctl("disable", "--now", "slurmdbd")

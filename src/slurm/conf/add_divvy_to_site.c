@@ -219,6 +219,7 @@ static void edit_accounting(const struct slurm_site *s, const struct slurm_count
     auto_free char *tres =
         text_fmt("%s%s", recorded, counts->lists_surplus ? ",gres/" SLURM_SURPLUS : "");
     (void)extend(s, "AccountingStorageTRES", "", tres, ret); /* needs no note */
+    bool overpriced = false;
     for (size_t i = 0; i < s->conf.count; i++) {
         const struct slurm_line *line = &s->conf.lines[i];
         const char *old = slurm_value(line, "TRESBillingWeights");
@@ -227,7 +228,13 @@ static void edit_accounting(const struct slurm_site *s, const struct slurm_count
         auto_free char *net = counts->lists_surplus ? slurm_policy_deduct_surplus(weights) : NULL;
         if (priced || net)
             set(ret, s->conf_name, line, "TRESBillingWeights", net ? net : priced);
+        overpriced |= priced && slurm_policy_weight_factor(priced, s, &ret->types) > 1;
     }
+    if (overpriced)
+        text_add(&ret->notes,
+                 "Slurm rounds a bill down, so a memory unit gets the weight 1. Slices and "
+                 "--exclusive jobs then cost more than your plain GPUs; divvy slurm check prints "
+                 "larger weights that correct this.\n");
 }
 
 static void keep_static_types(const struct slurm_site *s, const char *nodes,

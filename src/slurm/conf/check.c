@@ -45,8 +45,9 @@ static bool diff_fixes(const struct slurm_site *s, const char *id)
     bool always = slurm_list_has("two_masters,autodetect,partitioned,no_gpu_files,"
                                  "constrain_devices,task_plugin,memory_feature",
                                  id);
-    bool with_slices =
-        slurm_list_has("no_could_be,no_units,late_prolog,not_accounted,not_billed", id);
+    bool with_slices = slurm_list_has("no_could_be,no_units,late_prolog,not_accounted,not_billed,"
+                                      "slices_billed_nothing",
+                                      id);
     for (size_t i = 0; i < inv->gpu_count; i++)
         if (inv->gpus[i].pool == POOL_SLURM &&
             (always || (with_slices && slurm_is_divvy_managed(s, &inv->gpus[i]))))

@@ -78,7 +78,13 @@ static void slices_are_not_billed(const struct slurm_rule_context *l)
             continue;
         char *fix = text_fmt("TRESBillingWeights=%s\n%s", weights,
                              recorded ? "" : "and add gres/unit:mem to AccountingStorageTRES");
-        if (strcasestr(old, "gres/unit"))
+        bool has_slice_weight = strcasestr(old, "gres/unit") || strcasestr(old, "gres/mig");
+        if (has_slice_weight && slurm_policy_unit_weight(old) < slurm_policy_unit_weight(weights))
+            slurm_add_finding(l, SEVERITY_ADVICE, "slices_billed_nothing", CONF, line,
+                              text_dup("a memory unit costs less than 1, and Slurm rounds a bill "
+                                       "down, so slices can escape the limits on billing"),
+                              fix);
+        else if (has_slice_weight)
             slurm_add_finding(l, SEVERITY_ADVICE, "padding_billed", CONF, line,
                               text_dup("an exclusive job is also billed for the padding unit:none"),
                               fix);
@@ -88,6 +94,71 @@ static void slices_are_not_billed(const struct slurm_rule_context *l)
                                        "fair-share"),
                               fix);
     }
+}
+
+static void slices_cost_more_than_gpus(const struct slurm_rule_context *l)
+{
+    AUTO(slurm_static_types) struct slurm_static_types types = { .rows = NULL };
+    slurm_static_types_read(l->site, &types);
+    for (size_t i = 0; i < l->site->conf.count; i++) {
+        const struct slurm_line *line = &l->site->conf.lines[i];
+        const char *old = slurm_value(line, "TRESBillingWeights");
+        uint32_t factor = old ? slurm_policy_weight_factor(old, l->site, &types) : 1;
+        if (factor == 1 || slurm_policy_unit_weight(old) < 1)
+            continue;
+        auto_free char *weights = slurm_policy_multiply_weights(old, factor, l->site, &types);
+        slurm_add_finding(l, SEVERITY_ADVICE, "slices_overpriced", CONF, line,
+                          text_dup("the slices of a GPU cost more than a plain GPU, also in an "
+                                   "--exclusive job, because a unit cannot cost less than 1"),
+                          text_fmt("TRESBillingWeights=%s\nand multiply the weights of all other "
+                                   "partitions, and each limit on billing, by %u",
+                                   weights, factor));
+    }
+}
+
+static bool count_name(const char *name, void *count)
+{
+    *(uint64_t *)count += !slurm_list_has("DEFAULT,could-be", name);
+    return false;
+}
+
+static uint64_t site_total(const struct slurm_site *site, const char *name, const char *type)
+{
+    uint64_t total = 0;
+    for (size_t i = 0; i < site->conf.count; i++) {
+        const struct slurm_line *line = &site->conf.lines[i];
+        uint64_t nodes = 0;
+        if (!slurm_value(line, "NodeName"))
+            continue;
+        (void)slurm_hostlist_for_each(slurm_value(line, "NodeName"), count_name, &nodes);
+        total += nodes * slurm_gres_sum(slurm_node_gres(site, line), name, type);
+    }
+    return total;
+}
+
+/* Slurm divides each weight by the partition's total of that TRES, unless a flag prevents it. */
+static void slices_have_no_priority(const struct slurm_rule_context *l)
+{
+    const struct slurm_line *at = slurm_find(&l->site->conf, "PriorityWeightTRES");
+    const char *weights = at ? slurm_value(at, "PriorityWeightTRES") : "";
+    const char *flags = slurm_conf_value(&l->site->conf, "PriorityFlags");
+    double gpu = slurm_policy_gpu_weight(weights);
+    if (gpu <= 0 || slurm_policy_unit_weight(weights) > 0 || !gpu_units(l))
+        return;
+    bool absolute =
+        slurm_list_has(flags, "NO_NORMAL_TRES") || slurm_list_has(flags, "NO_NORMAL_ALL");
+    uint64_t gpus = site_total(l->site, "gpu", NULL), units = site_total(l->site, "unit", "mem");
+    double unit = gpu / gpu_units(l);
+    if (!absolute)
+        unit = gpus ? unit * (double)units / (double)gpus : gpu;
+    slurm_add_finding(
+        l, SEVERITY_ADVICE, "priority_misses_slices", CONF, at,
+        text_dup("PriorityWeightTRES raises the priority of jobs with plain GPUs, but not of jobs "
+                 "with slices"),
+        text_fmt("PriorityWeightTRES=%s,GRES/unit:mem=%.0f\n%s", weights, unit < 1 ? 1 : unit,
+                 absolute ? ""
+                          : "this is exact for a partition of all nodes, while their GPUs stay "
+                            "divided as they are"));
 }
 
 static bool has_surplus_units(const struct slurm_site *site)
@@ -200,7 +271,9 @@ static void preemption_can_be_in_vain(const struct slurm_rule_context *l)
     if (at && !slurm_list_has("none,preempt/none", slurm_value(at, "PreemptType")))
         slurm_add_finding(l, SEVERITY_ADVICE, "preemption", CONF, at,
                           text_dup("Slurm preempts jobs to free memory units, not placements: they "
-                                   "can lose their work while the preempting job still waits"),
+                                   "can lose their work while the preempting job still waits. A "
+                                   "job that waits on its node for a slice cannot preempt, because "
+                                   "Slurm counts it as running"),
                           text_dup("let preempting and preemptible jobs use the same profile, or "
                                    "whole GPUs"));
 }
@@ -209,7 +282,8 @@ slurm_rule *const slurm_policy_rules[] = {
     slices_are_leased_late,    slices_are_not_accounted,
     slices_are_not_billed,     shared_gpus_are_overbilled,
     script_is_outdated,        static_types_are_outdated,
-    preemption_can_be_in_vain, NULL,
+    preemption_can_be_in_vain, slices_cost_more_than_gpus,
+    slices_have_no_priority,   NULL,
 };
 
 static void site_has_no_plain_gpus(const struct slurm_rule_context *l)

@@ -1,5 +1,6 @@
 #include "slurm/conf/site_policy.h"
 
+#include <ctype.h>
 #include <float.h>
 #include <math.h>
 #include <stdlib.h>
@@ -13,6 +14,9 @@
 
 #define TYPED_GPU "gres/gpu:"
 #define UNIT_WEIGHT "GRES/unit:mem="
+#define PADDED_WEIGHT "GRES/unit="
+#define LEAST_PRICE 1.0 /* Slurm rounds a bill down */
+#define FACTOR_MAX 1024u
 #define SURPLUS_WEIGHT "GRES/" SLURM_SURPLUS "="
 
 bool slurm_policy_has_database(const struct slurm_lines *conf)
@@ -54,11 +58,13 @@ static double weight_after(const char *weights, const char *key)
     return at ? strtod(at + strlen(key), NULL) : 0;
 }
 
-static bool names_divvys_model(const struct slurm_site *site, const char *type)
+bool slurm_policy_names_own_model(const struct slurm_site *site, const char *type)
 {
     for (size_t i = 0; i < site->inv.gpu_count; i++) {
         auto_free char *name = slurm_detected_name(&site->inv.gpus[i].gpu, NULL);
-        if (slurm_is_divvy_managed(site, &site->inv.gpus[i]) && strcasestr(name, type))
+        const char *at = strcasestr(name, type);
+        bool named = at && !isdigit((unsigned char)at[strlen(type)]); /* a10 is no a100 */
+        if (named && slurm_is_divvy_managed(site, &site->inv.gpus[i]))
             return true;
     }
     return false;
@@ -95,7 +101,7 @@ static double unit_price(const char *weights, const struct slurm_site *site,
         double weight = sums ? untyped + typed : MAX_OF(untyped, typed);
         if (profile)
             lower_price(&price, weight, profile_units(&counts, profile));
-        else if (names_divvys_model(site, type))
+        else if (slurm_policy_names_own_model(site, type))
             lower_price(&whole, weight, 1);
         else
             lower_price(&foreign, weight, counts.gpu_units);
@@ -104,18 +110,91 @@ static double unit_price(const char *weights, const struct slurm_site *site,
     return price > 0 ? price : foreign;
 }
 
+double slurm_policy_unit_weight(const char *weights)
+{
+    return weight_after(weights, UNIT_WEIGHT) + weight_after(weights, PADDED_WEIGHT);
+}
+
+double slurm_policy_gpu_weight(const char *weights)
+{
+    double untyped = weight_after(weights, "gres/gpu="), typed = 0;
+    for (char *type; (type = next_type(&weights)); free(type))
+        typed = MAX_OF(typed, weight_after(weights, "="));
+    return untyped + typed;
+}
+
+/* `entry` points to the weight of unit or unit:mem in `weights`. */
+static char *correct_unit_weight(const char *weights, const char *entry)
+{
+    const char *name_end = entry + strlen("gres/unit");
+    char *rest = NULL;
+    double old = strtod(strchr(entry, '=') + 1, &rest);
+    bool too_low = old < LEAST_PRICE && (old > 0 || slurm_policy_gpu_weight(weights) > 0);
+    if (!too_low && *name_end == ':')
+        return NULL;
+    char *corrected = text_fmt("%.*s:mem=%g%s", (int)(name_end - weights), weights,
+                               too_low ? LEAST_PRICE : old, rest);
+    char *net = strcasestr(weights, SURPLUS_WEIGHT) ? slurm_policy_deduct_surplus(corrected) : NULL;
+    if (!net)
+        return corrected;
+    free(corrected);
+    return net;
+}
+
 char *slurm_policy_billing_weights(const char *weights, const struct slurm_site *site,
                                    const struct slurm_static_types *types)
 {
-    if (!weights || strcasestr(weights, "gres/unit:"))
+    if (!weights)
         return NULL;
-    const char *padded = strcasestr(weights, "gres/unit=");
-    if (padded) {
-        const char *value = padded + strlen("gres/unit");
-        return text_fmt("%.*s:mem%s", (int)(value - weights), weights, value);
+    const char *own = strcasestr(weights, UNIT_WEIGHT);
+    const char *entry = own ? own : strcasestr(weights, PADDED_WEIGHT);
+    if (entry)
+        return correct_unit_weight(weights, entry);
+    /* A job with --gpu-mem has no mig. */
+    bool bills_each_slice =
+        weight_after(weights, "gres/mig=") >= LEAST_PRICE && !site->all_requests;
+    double price = bills_each_slice ? 0 : unit_price(weights, site, types);
+    return price > 0 ? text_fmt("%s," UNIT_WEIGHT "%g", weights, MAX_OF(price, LEAST_PRICE)) : NULL;
+}
+
+uint32_t slurm_policy_weight_factor(const char *weights, const struct slurm_site *site,
+                                    const struct slurm_static_types *types)
+{
+    AUTO(slurm_counts) struct slurm_counts counts = { .all_requests = site->all_requests };
+    slurm_count_gres(&site->inv, &counts);
+    double price = unit_price(weights, site, types);
+    if (price <= 0 || price >= LEAST_PRICE || !counts.gpu_units)
+        return 1;
+    uint32_t factor = counts.gpu_units;
+    while (price * factor < LEAST_PRICE && factor < FACTOR_MAX)
+        factor *= 2;
+    return factor;
+}
+
+char *slurm_policy_multiply_weights(const char *weights, uint32_t factor,
+                                    const struct slurm_site *site,
+                                    const struct slurm_static_types *types)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    auto_free char *copy = text_dup(weights);
+    for (char *rest = copy, *entry; (entry = strsep(&rest, ","));) {
+        char *value = strchr(entry, '='), *suffix = NULL;
+        if (!value || strcasestr(entry, "gres/unit") || strcasestr(entry, SURPLUS_WEIGHT))
+            continue;
+        double weight = strtod(value + 1, &suffix);
+        text_addf(&t, "%.*s=%g%s,", (int)(value - entry), entry, weight * factor, suffix);
     }
-    double price = strcasestr(weights, "gres/mig") ? 0 : unit_price(weights, site, types);
-    return price > 0 ? text_fmt("%s,GRES/unit:mem=%g", weights, price) : NULL;
+    text_addf(&t, UNIT_WEIGHT "%g", unit_price(weights, site, types) * factor);
+    return strcasestr(weights, SURPLUS_WEIGHT) ? slurm_policy_deduct_surplus(t.buf) : text_take(&t);
+}
+
+bool slurm_policy_bill_is_gpu_count(const char *weights, uint32_t gpu_units)
+{
+    double unit = weight_after(weights, UNIT_WEIGHT);
+    bool is_whole_number = fabs(unit - round(unit)) < DBL_EPSILON;
+    return slurm_policy_bills_only_gpus(weights) && !strcasestr(weights, TYPED_GPU) &&
+           is_whole_number &&
+           fabs(weight_after(weights, "gres/gpu=") - unit * gpu_units) < DBL_EPSILON;
 }
 
 bool slurm_policy_can_deduct_surplus(const struct slurm_lines *conf)

@@ -21,14 +21,35 @@ bool slurm_policy_prolog_at_allocation(const struct slurm_lines *conf);
 /* Does it have slurmdbd, and apply the limits of its associations and QOS? */
 bool slurm_policy_enforces_limits(const struct slurm_lines *conf);
 
+/* Is this type of `gpu` the model of a GPU that Divvy allocates on this node? */
+bool slurm_policy_names_own_model(const struct slurm_site *site, const char *type);
+
+/* In a list of weights, that of a memory unit, and that of the dearest plain GPU; 0: none. */
+double slurm_policy_unit_weight(const char *weights);
+double slurm_policy_gpu_weight(const char *weights);
+
 /*
  * A value of TRESBillingWeights, with a weight for unit:mem: the lowest price of a unit among the
- * types of this node's slices and GPUs. An exclusive job gets every count of its node, so neither
- * the overlapping profiles nor the padding unit:none may have a weight. One for `unit` is renamed.
+ * types of this node's slices and GPUs, but at least 1, because Slurm rounds a bill down. An
+ * exclusive job gets every count of its node, so neither the overlapping profiles nor the padding
+ * unit:none may have a weight. One for `unit` is renamed.
  * NULL: `weights` is NULL, bills no GPUs, or needs no change. Caller frees.
  */
 char *slurm_policy_billing_weights(const char *weights, const struct slurm_site *site,
                                    const struct slurm_static_types *types);
+
+/*
+ * A GPU that costs less than its number of units is cheaper than its slices. The first function
+ * returns the factor for all weights that corrects this, or 1; the second applies it. Caller frees.
+ */
+uint32_t slurm_policy_weight_factor(const char *weights, const struct slurm_site *site,
+                                    const struct slurm_static_types *types);
+char *slurm_policy_multiply_weights(const char *weights, uint32_t factor,
+                                    const struct slurm_site *site,
+                                    const struct slurm_static_types *types);
+
+/* Is a job's bill exactly proportional to its GPUs, whether they are plain or divided? */
+bool slurm_policy_bill_is_gpu_count(const char *weights, uint32_t gpu_units);
 
 /* Does the site bill GRES, and by a sum that a negative weight for mig:surplus would lower? */
 bool slurm_policy_can_deduct_surplus(const struct slurm_lines *conf);

@@ -1,50 +1,13 @@
 """`divvy slurm conf --diff` and `check` at a site with static slices. tests/slurm has the same with a real Slurm."""
-import json
-import os
 
 import pytest
 
-import harness
+from slurm_site import DATABASE, Site
 
 pytestmark = pytest.mark.slow
 
 TYPE = "a100-sxm4-80gb_1g.10gb"
 NODES = f"NodeName=a,b Gres=gpu:{TYPE}:7 Feature=ib\n"
-DATABASE = "ClusterName=c\nAccountingStorageType=accounting_storage/slurmdbd\nAccountingStorageEnforce=safe\n"
-
-
-class Site:
-    def __init__(self, box):
-        self.box, self.etc, self.bin = box, box.folder / "etc", box.folder / "bin"
-        self.etc.mkdir()
-        self.bin.mkdir()
-        self["gres.conf"] = "AutoDetect=nvml\n"
-        for name, script in (("squeue", ""), ("sacctmgr", ""), ("slurmd", "echo slurm 22.05.8")):
-            self.program(name, script)
-
-    def __getitem__(self, name):
-        return (self.etc / name).read_text()
-
-    def __setitem__(self, name, text):
-        (self.etc / name).write_text(text)
-
-    def program(self, name, script):
-        harness.write_program(self.bin / name, f"#!/bin/sh\n{script}\n")
-
-    def run(self, node, *words, check=True):
-        return self.box.divvy.run("slurm", *words, "--dir", self.etc, "--node", node, check=check,
-                                  env={"PATH": f"{self.bin}:{os.environ['PATH']}"})
-
-    def patch(self, node, *options):
-        """Returns the notes. A second patch must be empty."""
-        done = self.run(node, "conf", "--diff", *options)
-        (self.box.folder / "patch").write_text(done.stdout)
-        harness.run("patch", "-d", self.etc, "-p1", "-i", self.box.folder / "patch")
-        assert self.run(node, "conf", "--diff", *options).stdout == ""
-        return " ".join(done.stderr.split())
-
-    def findings(self):
-        return {one["id"]: one for one in json.loads(self.run("a", "check", "--json", check=False).stdout)["findings"]}
 
 
 @pytest.fixture

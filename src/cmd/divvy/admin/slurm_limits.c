@@ -1,11 +1,14 @@
 /* Reads a site's limits with sacctmgr, and finds those on gres/gpu that miss or block slices. */
+#include <ctype.h>
 #include <inttypes.h>
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/macros.h"
 #include "base/parse/shell_quote.h"
 #include "cmd/divvy/admin/slurm.h"
+#include "config/precompiled_gpu_models.h"
 #include "slurm/client/program.h"
 #include "slurm/conf/config_lookups.h"
 #include "slurm/conf/site_policy.h"
@@ -18,10 +21,33 @@
     ASSOCIATION_LIMITS ",MaxTRESPerUser,MaxTRESPerAccount,MaxTRESRunMinsPerUser,"                  \
                        "MaxTRESRunMinsPerAccount," MINIMUM
 
+/* What TRESBillingWeights make of slices, in the partitions of this node. */
+struct prices {
+    bool bills_gpus;   /* a partition bills plain GPUs */
+    double least_unit; /* the lowest weight of a memory unit, before the patch */
+    double exact_unit; /* after it, if each bill of the site counts GPUs exactly; else 0 */
+    bool means_gpu;    /* after it, each job with a GPU or a slice costs at least 1, and no other */
+    bool needs_patch;
+    uint32_t factor; /* see slurm_policy_weight_factor */
+};
+
+/* The changes to one limit, and how their effect differs from the limit's. */
+struct correction {
+    struct text changes; /* each after a comma */
+    struct text remarks; /* sentences, each after a space */
+};
+
+static void correction_done(struct correction *c)
+{
+    text_done(&c->changes);
+    text_done(&c->remarks);
+}
+
 struct survey {
     const struct slurm_site *site;
     const struct slurm_static_types *types;
     const struct slurm_counts *counts;
+    struct prices prices;
     struct findings *ret;
 };
 
@@ -44,17 +70,6 @@ static int64_t count_of(const char *limit, const char *tres)
     auto_free char *list = text_fmt(",%s", limit), *key = text_fmt(",%s=", tres);
     const char *at = strstr(list, key);
     return at ? strtoll(at + strlen(key), NULL, 10) : -1;
-}
-
-/* Whoever has limited one of these has decided about Divvy's GPUs. */
-static bool covers_slices(const char *limit)
-{
-    static const char *const names[] = { "gres/mig", "gres/mig:whole", "gres/unit", "gres/unit:mem",
-                                         "billing" };
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        if (count_of(limit, names[i]) >= 0)
-            return true;
-    return false;
 }
 
 /* Appends the count for a profile: the sum of those for its types, which a minimum also loses. */
@@ -104,20 +119,148 @@ static bool belongs_elsewhere(const struct slurm_site *site, const char *qos)
     return attached;
 }
 
-/* Do this node's partitions bill every job with a GPU or a slice at least 1, and no other job? */
-static bool billing_means_gpu(const struct survey *v)
+static struct prices read_prices(const struct survey *v)
 {
-    for (size_t i = 0; i < v->site->conf.count; i++) {
-        const struct slurm_line *line = &v->site->conf.lines[i];
-        if (!is_own_partition(v->site, line))
+    const struct slurm_site *site = v->site;
+    struct prices p = { .least_unit = INFINITY, .means_gpu = true, .factor = 1 };
+    bool exact = !slurm_list_has(slurm_conf_value(&site->conf, "PriorityFlags"), "MAX_TRES");
+    for (size_t i = 0; i < site->conf.count; i++) {
+        const struct slurm_line *line = &site->conf.lines[i];
+        const char *name = slurm_value(line, "PartitionName");
+        if (!name || slurm_list_has(name, "DEFAULT"))
             continue;
-        const char *weights = slurm_partition_value(v->site, line, "TRESBillingWeights");
-        auto_free char *patched = slurm_policy_billing_weights(weights, v->site, v->types);
-        if (!slurm_policy_bills_only_gpus(patched ? patched : weights))
+        const char *old = slurm_partition_value(site, line, "TRESBillingWeights");
+        auto_free char *patched = slurm_policy_billing_weights(old, site, v->types);
+        const char *weights = patched ? patched : old;
+        double unit = slurm_policy_unit_weight(weights);
+        exact &= slurm_policy_bill_is_gpu_count(weights, v->counts->gpu_units);
+        exact &= p.exact_unit <= 0 || lround(p.exact_unit) == lround(unit);
+        p.exact_unit = unit;
+        if (!is_own_partition(site, line))
+            continue;
+        p.bills_gpus |= slurm_policy_gpu_weight(old) > 0;
+        p.least_unit = MIN_OF(p.least_unit, slurm_policy_unit_weight(old));
+        p.means_gpu &= slurm_policy_bills_only_gpus(weights);
+        p.needs_patch |= slurm_policy_unit_weight(old) < unit;
+        p.factor = MAX_OF(p.factor, slurm_policy_weight_factor(old, site, v->types));
+    }
+    p.exact_unit = exact ? p.exact_unit : 0;
+    return p;
+}
+
+/* ---- limits on plain GPUs ---- */
+
+/* Does the type name a model, such as t4, that Divvy does not allocate on this node? */
+static bool names_other_model(const struct slurm_site *site, const char *type)
+{
+    bool other = false;
+    for (const struct gpu_model_builtin *b = gpu_model_table; b->text; b++) {
+        struct gpu_model known;
+        if (!gpu_model_find_builtin(b->text, b->len, &known))
+            continue;
+        AUTO(text) struct text model = TEXT_INIT;
+        slurm_add_type(&model, &known);
+        const char *at = strcasestr(type, model.buf);
+        if (!at || isdigit((unsigned char)at[model.len]))
+            continue;
+        if (slurm_policy_names_own_model(site, model.buf))
+            return false;
+        other = true;
+    }
+    return other;
+}
+
+static bool is_only_type(const struct slurm_site *site, const char *type)
+{
+    for (size_t i = 0; i < site->conf.count; i++) {
+        const struct slurm_line *line = &site->conf.lines[i];
+        const char *gres = slurm_value(line, "NodeName") ? slurm_node_gres(site, line) : "";
+        if (slurm_gres_sum(gres, "gpu", NULL) != slurm_gres_sum(gres, "gpu", type))
             return false;
     }
     return true;
 }
+
+/* How many GPUs of this node's model a limit allows. */
+struct quota {
+    int64_t gpus;                  /* -1: any number */
+    bool all_types;                /* that number also holds for all plain GPUs together */
+    char unknown[SLURM_GRES_TYPE]; /* an entry that may or may not mean this model, or "" */
+};
+
+static struct quota quota_of(const struct survey *v, const char *limit)
+{
+    struct quota q = { .gpus = count_of(limit, "gres/gpu"), .all_types = true };
+    auto_free char *copy = text_dup(limit);
+    for (char *rest = copy, *entry; (entry = strsep(&rest, ","));) {
+        const char *tres = strsep(&entry, "=");
+        if (!entry || !text_starts(tres, "gres/gpu") || text_same(tres, "gres/gpu"))
+            continue;
+        const char *type = text_starts(tres, TYPED_GPU) ? tres + strlen(TYPED_GPU) : tres;
+        auto_free char *profile = slurm_static_types_profile(v->types, type);
+        int64_t count = strtoll(entry, NULL, 10);
+        if (profile || (q.gpus >= 0 && count >= q.gpus))
+            continue;
+        if (slurm_policy_names_own_model(v->site, type)) {
+            q.gpus = count;
+            q.all_types = is_only_type(v->site, type);
+        } else if (!names_other_model(v->site, type)) {
+            text_fit(q.unknown, sizeof q.unknown, tres);
+        }
+    }
+    return q;
+}
+
+/* Whoever has limited units has decided about slices. A limit on billing must be low enough. */
+static bool covers_slices(const struct survey *v, const char *limit, int64_t gpus)
+{
+    if (count_of(limit, "gres/unit") >= 0 || count_of(limit, "gres/unit:mem") >= 0)
+        return true;
+    int64_t billing = count_of(limit, "billing");
+    double allowed = (double)gpus * v->counts->gpu_units * v->prices.least_unit;
+    return billing >= 0 && v->prices.least_unit >= 1 && (double)billing <= allowed;
+}
+
+static void limit_units(const struct survey *v, int64_t gpus, struct correction *ret)
+{
+    uint32_t units = v->counts->gpu_units;
+    text_addf(&ret->changes, ",gres/unit:mem=%.0f", (double)gpus * units);
+    if (!gpus)
+        return;
+    text_addf(&ret->remarks,
+              " The command doubles the quota: it allows as much in slices as in plain GPUs, at %u "
+              "units for a GPU. Only billing can limit their sum, and it does so exactly if all "
+              "partitions have TRESBillingWeights=GRES/gpu=%u,GRES/unit:mem=1.",
+              units, units);
+    if (v->counts->surplus)
+        text_addf(&ret->remarks,
+                  " An --exclusive job on this node needs %u units, because a shared GPU has one "
+                  "for each GiB.",
+                  v->counts->units_max);
+}
+
+static void limit_slices(const struct survey *v, const char *limit, struct correction *ret)
+{
+    struct quota q = quota_of(v, limit);
+    if (q.unknown[0] && !covers_slices(v, limit, count_of(limit, q.unknown)))
+        text_addf(&ret->remarks,
+                  " If %s is meant for the GPUs that Divvy divides, limit gres/unit:mem too, at %u "
+                  "for a GPU. That doubles the quota: it allows slices besides the plain GPUs.",
+                  q.unknown, v->counts->gpu_units);
+    if (q.gpus < 0 || covers_slices(v, limit, q.gpus))
+        return;
+    if (q.gpus && q.all_types && v->prices.exact_unit > 0)
+        text_addf(&ret->changes, ",billing=%.0f",
+                  (double)q.gpus * v->counts->gpu_units * v->prices.exact_unit);
+    else
+        limit_units(v, q.gpus, ret);
+    if (q.gpus && count_of(limit, "gres/mig") == q.gpus) /* as earlier releases advised */
+        text_add(&ret->changes, ",gres/mig=-1");
+    if (q.gpus && v->types->count)
+        text_add(&ret->remarks, " A slice then counts by its size, not as one GPU.");
+}
+
+/* ---- findings ---- */
 
 static void add_word(struct text *t, const char *key, const char *value)
 {
@@ -137,46 +280,78 @@ static bool is_recorded(const struct slurm_site *site, const char *changes)
     return true;
 }
 
+#define PATCH_FIRST "First apply the patch from divvy slurm conf --diff, and restart slurmctld."
+
 static void report(const struct survey *v, const struct owner *o, const char *key,
-                   const char *limit, const char *changes)
+                   const char *limit, const struct correction *c)
 {
     AUTO(text) struct text setting = TEXT_INIT;
     bool minimum = text_same(key, MINIMUM);
+    const char *changes = c->changes.len ? c->changes.buf + 1 : "";
     struct finding *x = finding_add(v->ret, "%s=%s of %s %s", key, limit, o->name.buf,
                                     minimum ? "keeps jobs with only slices from starting"
                                             : "does not count slices");
     x->id = minimum ? "minimum_blocks_slices" : "limit_misses_slices";
     x->severity = minimum ? SEVERITY_TROUBLE : SEVERITY_ADVICE;
-    if (!is_recorded(v->site, changes))
-        finding_why(x,
-                    "First apply the patch from divvy slurm conf --diff, and restart slurmctld.");
-    if (strstr(changes, "gres/gpu=-1") && !strstr(changes, "billing="))
-        finding_why(x, "No limit can replace it here; enforce it in job_submit.lua, which sees "
-                       "slices as gpu.");
+    if (!is_recorded(v->site, changes) || (v->prices.needs_patch && strstr(changes, "billing=")))
+        finding_why(x, PATCH_FIRST);
+    if (c->remarks.len)
+        finding_why(x, "%s", c->remarks.buf + 1);
     add_word(&setting, key, changes);
-    finding_next(x, "sacctmgr -i modify %s set%s", o->selector.buf, setting.buf);
+    if (changes[0])
+        finding_next(x, "sacctmgr -i modify %s set%s", o->selector.buf, setting.buf);
+}
+
+/* It prints no command, because the limit may change only together with the weights. */
+static void check_billing(const struct survey *v, const struct owner *o, const char *key,
+                          const char *limit)
+{
+    const struct prices *p = &v->prices;
+    int64_t billing = count_of(limit, "billing");
+    if (billing < 0 || !p->bills_gpus || (!p->needs_patch && p->factor == 1))
+        return;
+    struct finding *x = finding_add(v->ret, "%s=%s of %s %s", key, limit, o->name.buf,
+                                    p->needs_patch ? "does not count all slices"
+                                                   : "counts slices as more than plain GPUs");
+    x->id = "billing_miscounts_slices";
+    x->severity = SEVERITY_ADVICE;
+    if (p->needs_patch)
+        finding_why(x, PATCH_FIRST);
+    if (p->factor > 1)
+        finding_why(x, "When you multiply TRESBillingWeights by %u, set billing=%.0f.", p->factor,
+                    (double)billing * p->factor);
+}
+
+static void replace_minimum(const struct survey *v, int64_t gpus, struct correction *ret)
+{
+    bool billing_replaces_it = gpus == 1 && v->prices.means_gpu;
+    text_addf(&ret->changes, ",gres/gpu=-1%s", billing_replaces_it ? ",billing=1" : "");
+    if (!billing_replaces_it)
+        text_add(&ret->remarks, " No limit can replace it here; enforce it in job_submit.lua, "
+                                "which sees slices as gpu.");
 }
 
 static void check_limit(const struct survey *v, const struct owner *o, const char *key,
                         const char *limit)
 {
-    AUTO(text) struct text changes = TEXT_INIT;
+    AUTO(correction) struct correction c = { TEXT_INIT, TEXT_INIT };
     bool minimum = text_same(key, MINIMUM);
-    int64_t gpus = count_of(limit, "gres/gpu");
-    if (minimum && gpus > 0) {
-        bool billing_replaces_it = gpus == 1 && billing_means_gpu(v);
-        text_addf(&changes, ",gres/gpu=-1%s", billing_replaces_it ? ",billing=1" : "");
-    } else if (!minimum && gpus >= 0 && !covers_slices(limit)) {
-        if (v->site->all_requests) /* a job with --gpu-mem has no mig */
-            text_addf(&changes, ",gres/unit=%.0f", (double)gpus * v->counts->gpu_units);
-        else
-            text_addf(&changes, ",gres/mig=%" PRId64, gpus);
+    if (!minimum) {
+        check_billing(v, o, key, limit);
+        limit_slices(v, limit, &c);
+    } else if (count_of(limit, "gres/gpu") > 0) {
+        replace_minimum(v, count_of(limit, "gres/gpu"), &c);
     }
+    size_t without_profiles = c.changes.len;
     for (size_t i = 0; i < v->counts->count; i++)
-        replace_types(v, limit, v->counts->rows[i].name, minimum, &changes);
-    if (changes.len)
-        report(v, o, key, limit, changes.buf + 1);
+        replace_types(v, limit, v->counts->rows[i].name, minimum, &c.changes);
+    if (!minimum && c.changes.len > without_profiles)
+        text_add(&c.remarks, " A limit on a profile counts only the requests that name it.");
+    if (c.changes.len || c.remarks.len)
+        report(v, o, key, limit, &c);
 }
+
+/* ---- sacctmgr's tables ---- */
 
 static const char *next_field(char **row)
 {
@@ -236,7 +411,8 @@ void slurm_check_limits(const struct slurm_site *site, const struct slurm_static
     slurm_count_gres(&site->inv, &counts);
     if (!counts.units_max || !slurm_policy_enforces_limits(&site->conf))
         return;
-    const struct survey v = { site, types, &counts, ret };
+    struct survey v = { .site = site, .types = types, .counts = &counts, .ret = ret };
+    v.prices = read_prices(&v);
     auto_free char *cluster = text_fmt("cluster=%s", slurm_conf_value(&site->conf, "ClusterName"));
     const char *qos_format = "format=Name," QOS_LIMITS;
     const char *format = "format=Cluster,Account,User,Partition," ASSOCIATION_LIMITS;

@@ -136,7 +136,7 @@ static const struct {
       "not_accounted", 7, "AccountingStorageTRES=gres/gpu,gres/unit" },
     { &on_demand, CONF, "GresTypes",
       "PartitionName=p TRESBillingWeights=GRES/gpu:h100=9,gres/gpu=2.0\nGresTypes", 0, "not_billed",
-      6, "TRESBillingWeights=GRES/gpu:h100=9,gres/gpu=2.0,GRES/unit:mem=0.25" },
+      6, "TRESBillingWeights=GRES/gpu:h100=9,gres/gpu=2.0,GRES/unit:mem=1" },
     { &on_demand, CONF, "GresTypes", "PreemptType=preempt/qos\nGresTypes", 0, "preemption", 6,
       "let preempting and preemptible jobs use the same profile, or whole GPUs" },
 };
