@@ -36,17 +36,35 @@ bool cluster_uses_slurm(const struct session *s)
     return s->cluster && STRING_TABLE_FIND(s->subcommand, translated) >= 0;
 }
 
+enum cluster_role cluster_role_of(const char *root)
+{
+    AUTO_PTR(client_close) struct client *daemon = NULL;
+    AUTO(inventory) struct inventory inv = { .gpu_count = 0 };
+    struct err e = ERR_INIT;
+    int r = client_open(root, &daemon, &e);
+    if (r == -EHOSTDOWN)
+        return CLUSTER_ROLE_LOGIN;
+    if (r < 0 || client_inventory(daemon, &inv, &e) < 0)
+        return CLUSTER_ROLE_OWN_QUEUE;
+    for (size_t i = 0; i < inv.gpu_count; i++)
+        if (inv.gpus[i].pool == POOL_QUEUE)
+            return CLUSTER_ROLE_OWN_QUEUE;
+    return CLUSTER_ROLE_NODE;
+}
+
 int cluster_connect(const struct session *s, struct client **ret, struct err *e)
 {
     for (size_t i = 0; i < ARRAY_LEN(refused); i++)
         if (text_same(s->subcommand, refused[i].subcommand))
             return err_set(e, -ENOTSUP, "divvy %s does not work on a Slurm cluster; use: %s",
                            s->subcommand, refused[i].instead);
-    int r = cluster_uses_slurm(s) ? 0 : client_open(s->root, ret, e);
-    if (cluster_uses_slurm(s) || (r == -EHOSTDOWN && text_same(s->subcommand, "shares"))) {
+    bool slurms_shares =
+        text_same(s->subcommand, "shares") && cluster_role_of(s->root) != CLUSTER_ROLE_OWN_QUEUE;
+    if (cluster_uses_slurm(s) || slurms_shares) {
         *ret = client_open_backend(&(struct client_backend){ request, free_api, slurm_api_new() });
         return 0;
     }
+    int r = client_open(s->root, ret, e);
     if (r == -EHOSTDOWN)
         return err_set(
             e, r,

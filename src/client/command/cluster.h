@@ -21,6 +21,15 @@ bool cluster_uses_slurm(const struct session *s);
  */
 int cluster_connect(const struct session *s, struct client **ret, struct err *e);
 
+enum cluster_role {
+    CLUSTER_ROLE_LOGIN,     /* no divvyd runs */
+    CLUSTER_ROLE_NODE,      /* divvyd has no GPU in pool queue */
+    CLUSTER_ROLE_OWN_QUEUE, /* it has one, or does not say */
+};
+
+/* What this machine of a cluster is. Asks the divvyd below `root`, which may be NULL. */
+enum cluster_role cluster_role_of(const char *root);
+
 /* The ID with which `c` finds a job or a task; for divvyd, or if `array_id` is 0, that is `id`. */
 uint64_t cluster_job_key(const struct client *c, uint64_t id, uint64_t array_id, uint32_t index);
 

@@ -4,21 +4,32 @@
 #ifndef DIVVY_CLIENT_COMMAND_CLUSTER_VIEW_H
 #define DIVVY_CLIENT_COMMAND_CLUSTER_VIEW_H
 
-#include <errno.h>
-
-#include "client/command/subcommand.h"
+#include "base/location/id_prefix.h"
+#include "client/command/cluster.h"
 #include "config/cluster_key.h"
 
 /*
- * With `cluster: slurm`, where no divvyd runs. A GPU node keeps showing its own GPUs. The socket's
- * file proves nothing, because a stopped divvyd leaves it behind.
+ * With `cluster: slurm`, unless this server has a queue of its own. The socket's file proves
+ * nothing, because a stopped divvyd leaves it behind.
  */
 static inline bool cluster_view_applies(const struct session *s)
 {
     auto_free char *root = client_root(s->root);
-    AUTO_PTR(client_close) struct client *daemon = NULL;
-    struct err e = ERR_INIT;
-    return cluster_key_read(root, NULL) > 0 && client_open(root, &daemon, &e) == -EHOSTDOWN;
+    return cluster_key_read(root, NULL) > 0 && cluster_role_of(root) != CLUSTER_ROLE_OWN_QUEUE;
+}
+
+/*
+ * For `gpus` and `profiles`, whose output describes one server: on a GPU node, programs
+ * and `divvy --host` keep getting that node's.
+ */
+static inline bool cluster_view_replaces_node(const struct session *s)
+{
+    auto_free char *root = client_root(s->root);
+    if (cluster_key_read(root, NULL) <= 0)
+        return false;
+    enum cluster_role role = cluster_role_of(root);
+    bool for_person = s->screen.tty && !s->json && !id_prefix_server();
+    return role == CLUSTER_ROLE_LOGIN || (role == CLUSTER_ROLE_NODE && for_person);
 }
 
 #endif

@@ -130,6 +130,9 @@ static void add_closed(struct reason *r, const struct inventory_gpu *c, enum gpu
         add_words(r, "takes no jobs: %s", c->quarantine);
     else if (why == CLOSED_RESERVED)
         add_words(r, "reserved: %s", c->reserved);
+    else if (c->gpu.mig_pending && c->mode != MODE_SLICES)
+        add_words(r, "waits briefly for a reset that turns MIG on, and takes jobs again if none "
+                     "follows");
     else
         add_words(r, "takes no jobs before a reset that turns MIG %s",
                   c->gpu.mig_pending ? "on" : "off");

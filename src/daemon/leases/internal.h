@@ -63,6 +63,11 @@ bool lease_entry_allocate(struct daemon *d, struct lease_entry *l, struct placem
 void lease_entry_on_slice_lost(struct daemon *d, struct lease_entry *l);
 /* Allocates a slice to a waiting lease, if one is available. */
 void lease_entry_reallocate(struct daemon *d, struct lease_entry *l);
+/*
+ * A lease is granted without waiting for the user directory, so a new user's has the UID in place
+ * of a name, and no account.
+ */
+bool lease_lacks_name(const struct lease *l);
 /* Charges its usage since the last call, as for a job. `ended`: this is the last charge. */
 void lease_entry_charge(struct daemon *d, struct lease_entry *l, struct now now, bool ended);
 /* Why no lease can be granted now: "disk", "driver" or NULL. */

@@ -118,11 +118,38 @@ static int record_usage(struct daemon *d, const struct lease *l, int64_t span_us
                             e);
 }
 
+bool lease_lacks_name(const struct lease *l)
+{
+    auto_free char *number = text_fmt("%u", (unsigned)l->uid);
+    return l->uid != (uid_t)-1 && text_same(l->user, number);
+}
+
+/* Supplies the name and the account. Returns false while the directory's answer is missing. */
+static bool name_holder(struct daemon *d, struct lease *l)
+{
+    if (!lease_lacks_name(l))
+        return true;
+    if (users_check_known(d, l->uid, NULL) < 0)
+        return false;
+    text_fit(l->user, sizeof l->user, user_name(d, l->uid));
+    const struct api_caller holder = { .uid = l->uid,
+                                       .gid = (gid_t)-1,
+                                       .groups = l->groups.ids, /* if root has named them */
+                                       .group_count = l->by_uid == 0 ? l->groups.count : 0 };
+    const char *account = NULL;
+    struct err e = ERR_INIT;
+    if (!l->account[0] && account_of(d, &holder, "", &account, &e) == 0)
+        text_fit(l->account, sizeof l->account, account);
+    return true;
+}
+
 void lease_entry_charge(struct daemon *d, struct lease_entry *l, struct now now, bool ended)
 {
     struct err e = ERR_INIT;
     struct lease *x = &l->lease;
     (void)lease_follow_clock(x, now, clock_boot_id()); /* usually nothing changes */
+    if (!name_holder(d, x) && !ended && x->state == LEASE_HELD)
+        return; /* the next charge includes this time */
     int64_t span = l->charged_boot_us ? now.boot_us - l->charged_boot_us
                                       /* last charged by an earlier divvyd */
                                       : now.wall_us - x->charged_wall_us;

@@ -9,6 +9,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/leases/lifecycle_policy.h"
 #include "daemon/leases/internal.h"
+#include "daemon/users/users.h"
 #include "host/jobdir/jobdir.h"
 #include "daemon/store/leases.h"
 
@@ -155,6 +156,18 @@ static void reclaim_slices(struct daemon *d, struct lease_entry *l)
     }
 }
 
+/* The charge also gives the lease its user's name, once that is known. */
+static bool is_charge_due(struct daemon *d, const struct lease_entry *l, struct now now)
+{
+    const struct lease *x = &l->lease;
+    if (!lease_lacks_name(x))
+        return now.boot_us - l->charged_boot_us >= CHARGE_US;
+    if (users_check_known(d, x->uid, NULL) < 0)
+        return false;
+    return !text_same(user_name_cached(d, x->uid), x->user) ||
+           now.boot_us - l->charged_boot_us >= CHARGE_US;
+}
+
 static void check_lease(struct daemon *d, struct lease_entry *l, struct now now)
 {
     if (l->reconfig.open)
@@ -168,7 +181,7 @@ static void check_lease(struct daemon *d, struct lease_entry *l, struct now now)
     l->over_seen = s.over;
     switch (lease_next_action(&s)) {
     case LEASE_KEEP:
-        if (now.boot_us - l->charged_boot_us >= CHARGE_US && commit_begin_write(d)) {
+        if (is_charge_due(d, l, now) && commit_begin_write(d)) {
             struct err e = ERR_INIT;
             lease_entry_charge(d, l, now, false);
             (void)lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e);

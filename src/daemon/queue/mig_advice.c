@@ -30,12 +30,19 @@ static void add_options(struct text *t, const struct request *r)
         text_addf(t, " --gpu-type %s", r->gpu);
 }
 
+/* Another program has enabled MIG without a reset, which divvyd performs for the first slice job. */
+static bool only_lacks_reset(const struct inventory_gpu *c)
+{
+    bool has_obstacle = c->in_the_way[0] || c->gpu.mig_obstacle != OBSTACLE_NONE;
+    return !has_obstacle && !c->mig_refused && !c->mig_needs_reboot;
+}
+
 static char *warn_fixed_mode(const struct inventory *inv, const struct request *r)
 {
     struct text t = TEXT_INIT;
     struct request instead;
     const struct inventory_gpu *c = fixed_mode_blocks(inv, r, &instead);
-    if (!c)
+    if (!c || only_lacks_reset(c))
         return NULL;
     text_addf(&t, "warning: this job cannot start until MIG can be changed on gpu%u: %s. ",
               c->gpu.ordinal, mig_fixed_cause(c));

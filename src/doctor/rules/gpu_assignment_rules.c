@@ -109,6 +109,8 @@ static void nvidia_docker(const struct facts *f, const struct command_context *p
 static void slurm_mig(const struct facts *f, const struct command_context *p, struct findings *ret)
 {
     const struct command *c = command_context_current(p);
+    if (f->daemon == FACT_YES && !f->slurm.known) /* Divvy's own sbatch accepts it */
+        return;
     for (size_t i = 0; i < c->count && !strv_has(f->slurm.gres_types, "mig"); i++) {
         const char *gres = strcasestr(c->words[i], "gres=");
         const char *mig = gres ? strstr(gres, "mig:") : NULL;

@@ -108,6 +108,8 @@ static void mode_reset(const struct facts *f, struct findings *ret)
     struct finding *x = mode_waits(f, waits_for_nobody, "a reset", ret);
     if (!x)
         return;
+    if (f->daemon == FACT_YES)
+        finding_why(x, "divvyd has the GPU open, in any pool, so nvidia-smi could not reset it.");
     if (f->clients && !all_clients_visible(f))
         finding_why(
             x,

@@ -83,7 +83,7 @@ def test_a_card_that_waits_for_a_reset_is_not_free(divvy, machine):
     job = divvy.submit("--gpus", "2", "-o", "/dev/null", "--", "true")
     harness.until(lambda: divvy.show(job)["reason"] ==
                   "waits for 2 whole cards: gpu1 waits for a reset that turns MIG on", "it says what it waits for")
-    assert terms(divvy, job)["gpu1"] == "takes no jobs before a reset that turns MIG on"
+    assert terms(divvy, job)["gpu1"] == "waits briefly for a reset that turns MIG on, and takes jobs again if none follows"
     assert terms(divvy, job)["gpu0"] == "free"
     assert set_mode(machine, 1, 0)["rc"] == 0
     harness.until(lambda: not divvy.json("gpus")["cards"][1]["mig_pending"], "divvyd has seen that, too")

@@ -70,3 +70,8 @@
     - [test_slurm_commands, 'assert all(word in done.stderr for word in ("--partition", "--comment", "--wckey"))', 'assert done.stderr == ""']
     - [test_slurm_commands, '"sbatch: job 1 runs without a GPU; for one: sbatch --gpus=1\n"', '""']
     - [test_srun, 'sum("--cpu-bind, --mpi" in line for line in lines) == 1', 'len(lines) == 5']
+
+- class: corrected
+  cause: A GPU on which another program has enabled MIG takes jobs again without a reset.
+  replace:
+    - [test_why, '"takes no jobs before a reset that turns MIG on"', '"waits briefly for a reset that turns MIG on, and takes jobs again if none follows"']

@@ -243,7 +243,8 @@ void doctor_checks_run(const struct session *s, struct facts *f, struct findings
 {
     auto_free char *given = client_root(s->root);
     const char *root = given[0] ? given : "/", *driver_root = getenv("DIVVY_DRIVER_ROOT");
-    if (!f->inv.gpu_count && !f->device_count && cluster_view_applies(s))
+    bool has_gpus = f->inv.gpu_count || f->device_count;
+    if (!has_gpus && f->daemon != FACT_YES && cluster_view_applies(s))
         check_login_node(f, found);
     else
         doctor_diagnose(f, found);

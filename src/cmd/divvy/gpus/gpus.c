@@ -62,7 +62,7 @@ int subcommand_gpus(struct session *s, int argc, char **argv)
     struct option_syntax syntax = { rows, .doc = doc };
     option_rows_parse(s, &syntax, argc, argv);
     look.details = details;
-    if (cluster_view_applies(s))
+    if (cluster_view_replaces_node(s))
         return cluster_gpus_print(s, &look, only_free);
     if (only_free)
         return gpus_print_free(s);

@@ -156,7 +156,7 @@ int subcommand_profiles(struct session *s, int argc, char **argv)
                                       call.gpu, call.gpu_model);
     if (call.gpu_model)
         return print_gpu_model(s, call.gpu_model);
-    if (!call.gpu && cluster_view_applies(s))
+    if (!call.gpu && cluster_view_replaces_node(s))
         return print_cluster(s);
     if (call.gpu && !gpu_index_parse(s, call.gpu, &ordinal))
         return STATUS_USAGE;
