@@ -55,7 +55,7 @@ unit_tests = [
   ['host/shimdir', shimdir_dep, ['shimdir']],
   ['host/tcp', tcp_dep, ['connection_set']],
   ['slurm/client', slurm_client_dep, ['gpu_gres', 'job_rows', 'submit_command']],
-  ['slurm/conf', slurm_conf_dep, ['check', 'allocatable_gres_counts', 'gpu_config_compare', 'node_summary', 'node_weight',
+  ['slurm/conf', slurm_conf_dep, ['check', 'allocatable_gres_counts', 'gpu_config_compare', 'node_summary', 'node_weight', 'slice_wait',
     'parser', 'room_gres']],
   ['slurm/format', slurm_format_dep, ['job_values', 'json', 'output_format']],
   ['slurm/options', submit_dep, ['gres', 'sbatch_translate']],

@@ -14,6 +14,7 @@
 #include "slurm/client/job_query.h"
 #include "slurm/client/program.h"
 #include "slurm/client/usage.h"
+#include "slurm/client/wait_comment.h"
 
 #define POLL_MIN_US (CLOCK_SECOND / 2)
 #define POLL_MAX_US (5 * CLOCK_SECOND)
@@ -220,6 +221,24 @@ static const char *advice_for(const char *reason)
     return NULL;
 }
 
+/* What divvy slurm sync says of the wait of this attempt on its node, or NULL. Caller frees. */
+static char *node_wait(const struct job_view *v)
+{
+    AUTO(slurm_output) struct slurm_output output = { NULL };
+    auto_free char *which = text_fmt("--jobs=%s", job_label(&v->facts).text);
+    auto_free char *prefix = text_fmt(SLURM_WAIT_COMMENT, v->attempt);
+    const char *argv[] = {
+        "squeue", "--noheader", "--all", "--states=all", which, "--Format=admin_comment:0", NULL
+    };
+    if (!v->attempt || slurm_program_run((char *const *)argv, NULL, NULL, &output, NULL) < 0 ||
+        !text_starts(output.out, prefix))
+        return NULL;
+    const char *state = output.out + strlen(prefix);
+    char *line = text_fmt("%.*s", (int)strcspn(state, "\n"), state);
+    text_make_printable(line);
+    return line;
+}
+
 static int explain_job(const struct request_in *in, json_t **ret, struct err *e)
 {
     AUTO(text) struct text request = TEXT_INIT, start = TEXT_INIT;
@@ -229,15 +248,22 @@ static int explain_job(const struct request_in *in, json_t **ret, struct err *e)
         return r;
     bool pending = v.state == JOB_PENDING && v.reason;
     int64_t left_us = v.expected_start_wall_us - clock_now().wall_us;
-    auto_free char *summary =
-        text_fmt("#%s is %s%s", job_label(&v.facts).text, pending ? "waiting: " : "",
-                 pending ? v.reason : job_state_name(v.state));
+    auto_free char *wait = node_wait(&v);
+    bool never_ran = wait && text_starts(wait, SLURM_WAIT_WAITING);
+    bool waits_on_node = never_ran && v.state == JOB_RUNNING;
+    const char *state = waits_on_node ? wait : job_state_name(v.state);
+    auto_free char *summary = text_fmt("#%s is %s%s", job_label(&v.facts).text,
+                                       pending ? "waiting: " : "", pending ? v.reason : state);
     AUTO(why_view) struct why_view why = { .id = v.id, .summary = summary };
     request_add_text(&request, &v.request);
     job_view_add_node_count(&request, &v);
     text_add_duration(&start, MAX_OF(left_us, 0));
-    if (pending)
+    if (pending || waits_on_node)
         why_view_add(&why, "asks", "%s", request.buf);
+    if (waits_on_node)
+        why_view_add(&why, "start", "when its slices are free; Slurm already counts it as running");
+    else if (wait && ((pending && !never_ran) || (never_ran && v.state == JOB_TIMEOUT)))
+        why_view_add(&why, "before", "it was %s", wait);
     if (pending && v.dependency)
         why_view_add(&why, "after", "%s", v.dependency);
     if (pending && v.expected_start_wall_us)

@@ -123,21 +123,6 @@ int64_t slurm_extended_limit_minutes(json_t *lease, int64_t from_wall_us, int64_
     return limit_us / CLOCK_MINUTE + due;
 }
 
-/* squeue writes [[DAYS-]HOURS:]MINUTES:SECONDS, or a word. */
-int64_t slurm_job_limit_minutes(const char *squeue, uint64_t job)
-{
-    auto_free char *id = text_fmt("%" PRIu64, job);
-    const char *line = find_line(squeue, id);
-    auto_free char *limit = line ? field(line, 7) : NULL;
-    if (!limit || !strchr(limit, ':'))
-        return INT64_MAX;
-    int64_t minutes = 0;
-    char *p = limit;
-    for (int64_t factor = 0; strchr(p, ':'); factor = *p++ == '-' ? 24 : 60)
-        minutes = minutes * factor + (strtoll(p, &p, 10) & INT32_MAX);
-    return minutes;
-}
-
 static void reconcile_lease(const char *squeue, json_t *lease, const char *node,
                             int64_t now_wall_us, struct slurm_actions *ret)
 {

@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 /* For squeue -o. */
-#define SLURM_JOBS_FORMAT "%A|%T|%r|%b|%B|%i|%N|%l"
+#define SLURM_JOBS_FORMAT "%A|%T|%r|%b|%B|%i|%N"
 
 enum slurm_action_kind {
     SLURM_RETURN_LEASE, /* the job has ended or left the node: release the lease */
@@ -58,9 +58,6 @@ char *slurm_job_name(const char *squeue, uint64_t job);
  * nothing. All nodes of a job arrive at the same limit, so their waits do not add up.
  */
 int64_t slurm_extended_limit_minutes(json_t *lease, int64_t from_wall_us, int64_t to_wall_us);
-
-/* The job's present time limit in minutes; INT64_MAX: it has none, or is not listed. */
-int64_t slurm_job_limit_minutes(const char *squeue, uint64_t job);
 
 /*
  * `leases` is the response of GET /v1/leases on `node`. A job may start nothing on some of its

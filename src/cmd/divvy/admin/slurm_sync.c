@@ -521,6 +521,7 @@ int slurm_sync(const struct session *session, const struct slurm_args *c)
     free(s.gres);
     free(s.plugin.conf);
     json_decref(s.unmanaged);
+    json_decref(s.reported);
     free(s.summary.state);
     return r < 0 ? subcommand_fail(session, &e) : STATUS_OK;
 }

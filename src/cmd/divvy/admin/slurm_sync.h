@@ -27,6 +27,7 @@ struct slurm_sync_state {
     int64_t sent_boot_us;
     int64_t reconciled_boot_us; /* 0: never */
     int64_t extended_wall_us;   /* waiting time up to then has been added to time limits */
+    json_t *reported;           /* by ID: the jobs whose wait Slurm shows; NULL: not known yet */
     uint64_t after;             /* the last event seen */
     bool quiet;                 /* the current outage has been reported */
     struct {
@@ -50,9 +51,12 @@ struct slurm_sync_state {
 /* Runs a Slurm command. `ret_output` may be NULL; else the caller frees it. */
 int sync_command(char *const *argv, char **ret_output, struct err *e);
 
+/* Handles the jobs that wait for slices (slurm/conf/slice_wait.h). Reports its failures itself. */
+void sync_waits(struct slurm_sync_state *s, json_t *leases, int64_t now_wall_us);
+
 /*
- * Extends the time limits of jobs that wait for slices. Once a minute, also repairs what a crash
- * left between jobs and leases (slurm/conf/job_reconcile.h).
+ * Calls sync_waits. Once a minute, also repairs what a crash left between jobs and leases
+ * (slurm/conf/job_reconcile.h).
  */
 int sync_jobs(struct slurm_sync_state *s, json_t *leases, struct err *e);
 

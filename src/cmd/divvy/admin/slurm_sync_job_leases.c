@@ -128,34 +128,10 @@ static int reconcile(struct slurm_sync_state *s, json_t *leases, int64_t now_wal
     return r;
 }
 
-static int extend(uint64_t job, int64_t minutes, struct err *e)
-{
-    AUTO(text) struct text jobs = TEXT_INIT;
-    int r = list_job(job, &jobs, e);
-    auto_free char *name = slurm_job_name(jobs.buf, job), *which = text_fmt("jobid=%s", name);
-    auto_free char *limit = text_fmt("timelimit=%" PRId64, minutes);
-    char *argv[] = { (char *)"scontrol", (char *)"update", which, limit, NULL };
-    if (r < 0 || slurm_job_limit_minutes(jobs.buf, job) >= minutes)
-        return r;
-    return sync_command(argv, NULL, e);
-}
-
-static void extend_waiting(struct slurm_sync_state *s, json_t *list, int64_t now_wall_us)
-{
-    for (size_t i = 0; s->extended_wall_us && i < json_array_size(list); i++) {
-        struct err e = ERR_INIT;
-        json_t *lease = json_array_get(list, i);
-        int64_t minutes = slurm_extended_limit_minutes(lease, s->extended_wall_us, now_wall_us);
-        if (minutes > 0 && extend(slurm_lease_job(lease), minutes, &e) < 0)
-            subcommand_note("cannot add a job's wait for slices to its time limit: %s", e.text);
-    }
-    s->extended_wall_us = now_wall_us;
-}
-
 int sync_jobs(struct slurm_sync_state *s, json_t *leases, struct err *e)
 {
     struct now now = clock_now();
-    extend_waiting(s, json_object_get(leases, "leases"), now.wall_us);
+    sync_waits(s, leases, now.wall_us);
     if (s->reconciled_boot_us && now.boot_us - s->reconciled_boot_us < RECONCILE_US)
         return 0;
     int r = reconcile(s, leases, now.wall_us, e);

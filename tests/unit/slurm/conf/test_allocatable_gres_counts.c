@@ -319,11 +319,6 @@ static void waiting_time_is_owed_once(void **state)
     assert_int_equal(slurm_extended_limit_minutes(l, CLOCK_MINUTE, CLOCK_HOUR), 65);
     json_put_text(l, "state", "held");
     assert_int_equal(slurm_extended_limit_minutes(l, 0, CLOCK_HOUR), 0);
-    const char *jobs = "1|||||||6:00\n2|||||||1:05:00\n3|||||||2-00:01:00\n4|||||||UNLIMITED\n";
-    assert_int_equal(slurm_job_limit_minutes(jobs, 1), 6);
-    assert_int_equal(slurm_job_limit_minutes(jobs, 2), 65);
-    assert_int_equal(slurm_job_limit_minutes(jobs, 3), 2881);
-    assert_int_equal(slurm_job_limit_minutes(jobs, 4), INT64_MAX);
     auto_free char *name = slurm_job_name("41|RUNNING|None||n|40_0\n40|RUNNING|None||n|40_1\n", 40);
     assert_string_equal(name, "40_1");
 }

@@ -1,0 +1,17 @@
+/*
+ * wait_comment.h - how `divvy slurm sync` tells `divvy why` that a job waits on its node.
+ *
+ * It sets the job's AdminComment, unless the site uses that field:
+ *
+ *     divvy: attempt 1 is waiting on gpu01 for its slices: CAUSE
+ *     divvy: attempt 1 is requeued from gpu01, because CAUSE
+ *
+ * The comment can outlast its attempt, so a reader compares the number.
+ */
+#ifndef DIVVY_SLURM_CLIENT_WAIT_COMMENT_H
+#define DIVVY_SLURM_CLIENT_WAIT_COMMENT_H
+
+#define SLURM_WAIT_COMMENT "divvy: attempt %u is "
+#define SLURM_WAIT_WAITING "waiting on "
+
+#endif
