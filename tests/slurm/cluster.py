@@ -57,12 +57,13 @@ DATABASE = """
 mkdir -p /run/db && chown mysql: /run/db
 export TMPDIR=/run/db # a starting server deletes the temporary tables that it finds there
 mariadb-install-db --no-defaults --user=mysql --datadir=/run/db/data --innodb-log-file-size=8M --skip-test-db >/run/db/made
-# With libmariadb 11.8, slurmdbd dies of error 5027 if it has to create the database itself.
-echo "create database slurm_acct_db;" >/run/db/init
-echo "grant all on slurm_acct_db.* to slurm@'127.0.0.1' identified by 'slurm';" >>/run/db/init
-setsid mariadbd --no-defaults --user=mysql --datadir=/run/db/data --innodb-log-file-size=8M --socket=/run/db/socket \
-    --bind-address=127.0.0.1 --skip-name-resolve --init-file=/run/db/init >/run/slurm/mariadb.log 2>&1 </dev/null &
+socket=$(mariadb --print-defaults | grep -o "/run/[^ ]*sock")
+install -d -o mysql "${socket%/*}"
+setsid mariadbd --no-defaults --user=mysql --datadir=/run/db/data --innodb-log-file-size=8M --socket="$socket" \
+    --bind-address=127.0.0.1 --skip-name-resolve >/run/slurm/mariadb.log 2>&1 </dev/null &
 """
+# With libmariadb 11.8, slurmdbd dies of error 5027 if it has to create the database itself.
+GRANT = "create database if not exists slurm_acct_db; grant all on slurm_acct_db.* to slurm@'127.0.0.1' identified by 'slurm'"
 # Gives a machine terminals, a prefix, and an /etc of its own, in which the site's files are mounted again.
 LAY_OUT = """
 mkdir -p /run/etc/upper /run/etc/work
@@ -295,7 +296,7 @@ class Cluster(contextlib.ExitStack):
         self.callback(RemoteShell(self).close)
         self.login.boot()
         self.login.run("bash", "-ec", DATABASE)
-        for node in self.nodes:
+        for node in self.machines[1:]:
             node.boot()
         return self
 
@@ -317,11 +318,14 @@ class Cluster(contextlib.ExitStack):
             node.run("bash", "-eo", "pipefail", "-c", f"divvy slurm conf --diff {shlex.join(options)} | patch -d /etc/slurm -p1")
         return self
 
-    def start_accounting(self, user: str = "root") -> None:
-        (self.etc / "slurmdbd.conf").write_text(f"{SLURMDBD}SlurmUser={user}\n")
+    def wait_for_database(self) -> None:
+        harness.until(lambda: not self.login.run("mariadb", "-e", "select 1", check=False).returncode, "MariaDB answers", every=0.1)
+
+    def start_accounting(self) -> None:
+        (self.etc / "slurmdbd.conf").write_text(f"{SLURMDBD}SlurmUser=root\n")
         (self.etc / "slurmdbd.conf").chmod(0o600)
-        self.login.run("chown", user, "/etc/slurm/slurmdbd.conf", "/run/slurm")
-        harness.until(lambda: not self.login.run("test", "-S", "/run/db/socket", check=False).returncode, "MariaDB listens", every=0.1)
+        self.wait_for_database()
+        self.login.run("mariadb", "-e", GRANT)
         self.login.systemctl("restart", "slurmdbd")
         harness.until(lambda: self.login.run("ss", "-Hltn", "sport = 6819").stdout, "slurmdbd listens", every=0.1)
 
@@ -345,26 +349,23 @@ class Cluster(contextlib.ExitStack):
     def up(self, *options: str, settings: str = "") -> "Cluster":
         return self.boot().configure(*options, settings=settings).start()
 
+    def page_blocks(self, heading: str) -> "list[str]":
+        section = (harness.SOURCE / "docs/admin/cluster.md").read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
+        return [text.strip() + "\n" for language, text in re.findall(r"```(\w*)\n(.*?)```", section, re.S) if not language]
+
     def follow_page(self, heading: str, steps: slice = slice(None)) -> str:
         """Runs the commands of a section of docs/admin/cluster.md, for these nodes."""
-        section = (harness.SOURCE / "docs/admin/cluster.md").read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
-        blocks = [text for language, text in re.findall(r"```(\w*)\n(.*?)```", section, re.S) if not language]
         names = [node.name for node in self.nodes]
         modes = "\n".join(f"ssh {node.name} divvy mode gpu{i} {mode}" for node, (_, own) in zip(self.nodes, self.models)
-                          for i, mode in zip(range(len(node.machine.status()["cards"])), itertools.cycle(own.split())) if mode != "whole")
-        here = {"gpu01 gpu02 gpu03": " ".join(names), "gpu01,gpu02,gpu03": ",".join(names), "server=gpu01": f"server={names[0]}",
-                "server=gpu03": f"server={names[-1]}", "server=gpu04": f"server={names[-1]}",
-                "ssh gpu03 divvy mode gpu2 gpu3 auto": modes}
-        commands = re.sub("|".join(here), lambda found: here[found[0]], "".join(blocks[steps]))
-        return str(self.login.run("bash", "-ec", f"HOME={self.login.dir}\n{commands}").stdout)
+                          for i, mode in zip(range(len(node.machine.status()["cards"])), itertools.cycle(own.split())))
+        here = {"gpu01,gpu02,gpu03,gpu04": ",".join(names), "gpu01 gpu02 gpu03": " ".join(names), "gpu01,gpu02,gpu03": ",".join(names),
+                "server=gpu01": f"server={names[0]}", "server=gpu03": f"server={names[-1]}",
+                "ssh gpu01 divvy mode all whole": modes, "ssh gpu02 divvy mode all whole": "", "ssh gpu03 divvy mode gpu0 gpu1 whole": ""}
+        commands = re.sub("|".join(here), lambda found: here[found[0]], "".join(self.page_blocks(heading)[steps]))
+        return str(self.login.run("bash", "-ec", f"HOME={self.login.dir}\n{commands}", timeout=10 * harness.PATIENCE).stdout)
 
-    def grow(self) -> "Cluster":
-        """Instead of `configure` and `start`: sets up the booted servers by that page alone."""
-        for node in self.nodes:
-            node.divvy.run("pool", "all", "queue")
-        self.start_accounting("slurm")
-        self.follow_page("Set up the cluster", slice(2))
-        # This host's paths, a prompt scheduler, and more CPUs than the host has.
+    def adapt_files(self) -> None:
+        """Gives the generated files this host's paths, a prompt scheduler, and more CPUs than the host has."""
         conf = self.login.dir / "slurm/slurm.conf"
         text = re.sub(r" CPUs=.* RealMemory=\d+", " CPUs=32 RealMemory=64000", conf.read_text())
         text = re.sub(r"DefCpuPerGPU=\d+", "DefCpuPerGPU=8", text)
@@ -374,7 +375,18 @@ class Cluster(contextlib.ExitStack):
         added = re.findall(r"^(?:\w+File|SlurmdSpoolDir|MailProg|SchedulerParameters|SlurmdParameters)=.*\n", BASICS, re.M)
         conf.write_text(re.sub(r"DefMemPerCPU=\d+", "DefMemPerCPU=500", text) + "".join(added))
         (self.login.dir / "slurm/cgroup.conf").write_text(CGROUP_CONF + "ConstrainRAMSpace=yes\n")
-        self.follow_page("Set up the cluster", slice(2, None))
+        with open(conf.with_name("slurmdbd.conf"), "a") as file:
+            file.write("LogFile=/run/slurm/slurmdbd.log\nPidFile=/run/slurm/slurmdbd.pid\n")
+
+    def grow(self) -> "Cluster":
+        """Instead of `configure` and `start`: sets up the booted servers by that page alone."""
+        for node in self.nodes:
+            node.divvy.run("pool", "all", "queue")
+        self.wait_for_database()
+        self.login.run("chown", "slurm", "/run/slurm")
+        self.follow_page("Set up the cluster", slice(3))
+        self.adapt_files()
+        self.follow_page("Set up the cluster", slice(3, None))
         self.settled()
         return self
 

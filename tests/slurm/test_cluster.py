@@ -92,11 +92,10 @@ def test_servers_become_a_cluster_by_the_page_and_go_back():
         until(a100.leases, "the job has its slice", every=0.3)
         cluster.nodes.append(rtx)
         rtx.divvy.run("mode", "gpu0", "shared")
-        rtx.divvy.run("pool", "gpu0", "slurm")
-        cluster.follow_page("Add another server")
-        conf = login.dir / "slurm/slurm.conf"
-        conf.write_text(re.sub(r" CPUs=.* RealMemory=\d+", " CPUs=32 RealMemory=64000", conf.read_text()))
-        cluster.follow_page("Set up the cluster", slice(2, 3))
+        rtx.divvy.run("pool", "gpu0", "queue")
+        cluster.follow_page("Add another server", slice(1))
+        cluster.adapt_files()
+        cluster.follow_page("Add another server", slice(1, None))
         cluster.settled()
         assert login.run("squeue", "-hj", running, "-o%T %C").stdout == "RUNNING 4\n"
         login.run("scancel", running)
@@ -125,7 +124,7 @@ def test_servers_become_a_cluster_by_the_page_and_go_back():
 
         h200.config.write_text("mode_hold: 0s\ncluster: slurm\n")
         h200.divvy.run("mode", "gpu0", "whole")
-        cluster.follow_page("Go back")
+        cluster.follow_page("Return to separate queues")
         for request in ("--gpus=1", "--slice=1g.18gb"):
             assert h200.divvy.wait(h200.divvy.submit(request, "--", "divvy-probe"))["state"] == "completed"
 

@@ -456,7 +456,7 @@ def test_long_periods_are_read_within_the_databases_limit(site, alice):
     job = submit(site.bob, "--wait", "--gpus", "1", "--", "true")
     in_history(site.bob, job)
     now, day = int(time.time()), 86400
-    site.login.run("mariadb", "-S", "/run/db/socket", "slurm_acct_db", "-e",  # it ran for 60 days, until 10 days ago
+    site.login.run("mariadb", "slurm_acct_db", "-e",  # it ran for 60 days, until 10 days ago
                    f"update test_job_table set time_submit={now - 70 * day}, time_eligible=time_submit, time_start=time_submit, "
                    f"time_end={now - 10 * day} where id_job={job}")
     with (site.etc / "slurmdbd.conf").open("a") as conf:

@@ -201,7 +201,7 @@ class TestBothKinds:
 
     def test_small_jobs_pass_pending_training_in_their_own_partition(self, cluster):
         cluster.follow_page("Add a partition")
-        cluster.follow_page("Set up the cluster", slice(2, 3))
+        cluster.follow_page("Set up the cluster", slice(3, 4))
         cluster.settled()
         alice, training = cluster.alice, ("--gres=gpu:1", "--time=60", "-N3")
         start(alice, *training)
@@ -229,7 +229,7 @@ def test_a_released_cluster_is_converted_while_another_node_works():
         script, functions = login.dir / "slurm/job_submit.lua", "local all_requests ="
         released = (harness.SOURCE / "tests/released/baa5cb93/generated/slurm/job_submit.lua").read_text()
         script.write_text(script.read_text().split(functions)[0] + functions + released.split(functions)[1])
-        cluster.follow_page("Set up the cluster", slice(2, 3))
+        cluster.follow_page("Set up the cluster", slice(3, 4))
         cluster.settled()
         assert sorted(changed.findings()) == ["no_plain_gpus", "old_script"]
         running = [start(alice, request, "-w", other.name) for request in ("--slice=2g.20gb", "--gres=gpu:1")]
@@ -238,7 +238,7 @@ def test_a_released_cluster_is_converted_while_another_node_works():
         pending = alice.submit("srun divvy-probe", "--gres=gpu:3")
 
         cluster.follow_page("Change the division", slice(1))
-        cluster.follow_page("Set up the cluster", slice(2, 3))
+        cluster.follow_page("Set up the cluster", slice(3, 4))
         assert cluster.follow_page("Change the division", slice(1, None)).endswith(f"nothing found\n{pending} alice\n")
         assert finished(login, alice.submit("srun divvy-probe", "--gres=gpu:3")).count(" GPU-") == 3
         assert [(login.jobs()[job], login.restarts()[job]) for job in running] == [("RUNNING", 0)] * 2

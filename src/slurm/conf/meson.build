@@ -2,9 +2,13 @@ lua_functions = []
 foreach name : ['cli_filter', 'job_submit']
   lua_functions += custom_target(name + '_functions', output: name + '_functions.c',
     input: ['lua/static_types.lua', 'lua' / name + '_functions.lua'],
-    command: [find_program('embed-lua'), '@OUTPUT@', name, '@INPUT@'])
+    command: [find_program('embed-functions'), '@OUTPUT@', name, '@INPUT@'])
 endforeach
+install_functions = custom_target('install_functions', output: 'install_functions.c',
+  input: 'install_functions.sh',
+  command: [find_program('embed-functions'), '@OUTPUT@', 'install', '@INPUT@'])
 slurm_conf = static_library('slurm_conf',
+  install_functions,
   lua_functions,
   'add_divvy_to_site.c',
   'adopt_generate_gres.c',
@@ -17,6 +21,7 @@ slurm_conf = static_library('slurm_conf',
   'generate.c',
   'gres_list.c',
   'allocatable_gres_counts.c',
+  'installer.c',
   'job_reconcile.c',
   'job_submit.c',
   'line_edits.c',

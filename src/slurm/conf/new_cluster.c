@@ -10,6 +10,8 @@
 #include "slurm/conf/job_submit.h"
 
 #define RESERVED_MIB 1024u /* host memory for the operating system */
+#define KILL_WAIT_S 30     /* Slurm's default */
+#define KILL_WAIT_MAX_S 65533
 
 enum { CONF, GRES, CGROUP, PLUGSTACK, SCRIPT, FILES };
 
@@ -63,6 +65,10 @@ static void add_settings(struct text *t, const struct slurm_new_cluster *c)
               "PriorityWeightFairshare=10000\n"
               "PriorityWeightAge=2000\n\n",
               c->controller, c->controller, c->tres, minutes(c->half_life_us));
+    int64_t kill_wait_s =
+        MIN_OF((c->kill_wait_us + CLOCK_SECOND - 1) / CLOCK_SECOND, KILL_WAIT_MAX_S);
+    if (kill_wait_s != KILL_WAIT_S)
+        text_addf(t, "KillWait=%" PRId64 "\n\n", kill_wait_s);
 }
 
 /* Appends the node's line without GRES. `defaults` are lowered to what this node has. */

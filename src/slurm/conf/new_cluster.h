@@ -15,6 +15,7 @@
 #include "slurm/conf/generate.h"
 
 struct slurm_new_node {
+    const char *server;   /* its name for ssh */
     const char *hardware; /* the output of `slurmd -C`, which also names the node */
     struct inventory inventory;
 };
@@ -25,9 +26,10 @@ struct slurm_new_cluster {
     const struct slurm_new_node *nodes;
     size_t count;
     int64_t default_time_us, max_time_us; /* 0: none */
-    int64_t half_life_us;                 /* of fair-share usage */
-    const char *tres;                     /* more for AccountingStorageTRES, each after a comma */
-    uint32_t gpu_units; /* memory units that cost a plain GPU; 0: all GPUs are plain */
+    int64_t kill_wait_us;
+    int64_t half_life_us; /* of fair-share usage */
+    const char *tres;     /* more for AccountingStorageTRES, each after a comma */
+    uint32_t gpu_units;   /* memory units that cost a plain GPU; 0: all GPUs are plain */
 };
 
 /*

@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/strv.h"
+#include "cmd/divvy/admin/slurm_omissions.h"
 #include "slurm/conf/new_cluster.h"
 #include "slurm/conf/parser.h"
 
@@ -30,13 +31,6 @@ static bool has_word(char *const *words, size_t count, const char *word)
         if (text_same(words[i], word))
             return true;
     return false;
-}
-
-static void add_omission(const struct script *s, const char *what, const char *name)
-{
-    auto_free char *line = text_fmt("# Not carried over: %s %s", what, name);
-    text_make_printable(line);
-    text_addf(s->text, "%s\n", line);
 }
 
 /* ---- limits ---- */
@@ -129,9 +123,12 @@ static void note_limits(const struct script *s, const struct limits *total,
                         const struct limits *user, const char *name)
 {
     if (total->submits != LIMIT_NONE || user->submits != LIMIT_NONE)
-        add_omission(s, "the submission rate of", name);
+        slurm_omission_add(s->text, "the submission rate of", name);
+    if (s->profiles[0] && (total->gpus != LIMIT_NONE || user->gpus != LIMIT_NONE))
+        slurm_omission_add(
+            s->text, "the sum of plain GPUs and Divvy's whole GPUs in the limit gpus of", name);
     if (user->compute_part_ppm)
-        add_omission(s, "the percentage of compute for each user of", name);
+        slurm_omission_add(s->text, "the percentage of compute for each user of", name);
 }
 
 /* ---- users ---- */
@@ -222,7 +219,7 @@ static void add_user(const struct script *s, const struct config_account *accoun
     const struct config_account *others = NULL;
     bool listed = false;
     if (!slurm_new_cluster_is_name(user)) {
-        add_omission(s, "the user", user);
+        slurm_omission_add(s->text, "the user", user);
         return;
     }
     for (const struct config_account *a = accounts; a < accounts + count; a++) {
@@ -281,7 +278,7 @@ static void add_qos(const struct script *s, const struct qos *q)
         text_addf(s->text, "sacctmgr -i modify qos where Name=%s set%s\n", q->name, t.buf);
     note_limits(s, &q->limits, &q->user_limits, q->name);
     if (q->preempts)
-        add_omission(s, "preemption by the QOS", q->name);
+        slurm_omission_add(s->text, "preemption by the QOS", q->name);
 }
 
 /* Parents first. */
@@ -297,7 +294,7 @@ static void add_accounts(const struct script *s, const struct config_account *ac
         text_add(s->text, "\n");
         note_limits(s, &a->limits, &a->user_limits, a->name);
         if (a->inside != INSIDE_USERS)
-            add_omission(s, "the job order inside", a->name);
+            slurm_omission_add(s->text, "the job order inside", a->name);
         add_accounts(s, accounts, count, a->name);
     }
 }
@@ -347,8 +344,9 @@ int slurm_accounts_script(const struct divvyd_config *config, const char *profil
     if (total.len)
         text_addf(s.text, "sacctmgr -i modify account where Name=root set%s\n", total.buf);
     note_limits(&s, &config->limits, &config->user_limits, "the server");
+    slurm_omissions_add(s.text, config);
     for (size_t i = 0; i < config->charge_count; i++)
-        add_omission(&s, "the charge for", config->charges[i].gpu_model);
+        slurm_omission_add(s.text, "the charge for", config->charges[i].gpu_model);
     for (size_t i = 0; i < config->qos_count; i++)
         add_qos(&s, &config->qos[i]);
     add_accounts(&s, accounts, count, NULL);

@@ -6,9 +6,13 @@
 #include "base/file.h"
 #include "base/parse/json_fields.h"
 #include "base/paths.h"
+#include "base/strv.h"
 #include "cmd/divvy/admin/slurm.h"
 #include "cmd/divvy/admin/slurm_accounts.h"
+#include "cmd/divvy/admin/slurm_omissions.h"
 #include "cmd/divvy/remote/hosts.h"
+#include "cmd/divvy/remote/server_list.h"
+#include "slurm/conf/installer.h"
 #include "slurm/conf/new_cluster.h"
 
 /* An ordinary user's PATH lacks slurmd. */
@@ -16,18 +20,22 @@
 
 /* What the servers report, in the order of --host. */
 struct survey {
+    struct server_list servers;
     char **hardware;
     struct slurm_new_node nodes[SERVERS_MAX];
     size_t count;
     uint32_t release;
     struct divvyd_config config; /* of the first */
+    struct text omissions;       /* the settings of the others, where they differ */
 };
 
 static void survey_done(struct survey *v)
 {
     for (size_t i = 0; i < v->count; i++)
         inventory_done(&v->nodes[i].inventory);
+    server_list_done(&v->servers);
     strv_free(v->hardware);
+    text_done(&v->omissions);
     divvyd_config_done(&v->config);
 }
 
@@ -51,6 +59,28 @@ static int read_release(const struct session *s, struct survey *v, struct err *e
     return r;
 }
 
+static bool has_slurms_gpus(const struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inv->gpus[i].pool == POOL_SLURM)
+            return true;
+    return false;
+}
+
+/* Describes the GPUs of pool queue as they will be once install.sh has given them to Slurm. */
+static void plan_move(struct inventory *inv)
+{
+    for (struct inventory_gpu *c = inv->gpus; c < inv->gpus + inv->gpu_count; c++) {
+        if (c->pool != POOL_QUEUE)
+            continue;
+        c->pool = POOL_SLURM;
+        c->holder.kind = HOLDER_NOBODY;
+        c->share_count = c->gpu.slice_count = 0;
+        if (c->mode == MODE_WHOLE)
+            c->gpu.mig_now = c->gpu.mig_pending = false;
+    }
+}
+
 static int read_gpus(const struct session *s, const char *root, struct survey *v, struct err *e)
 {
     char **outputs = NULL;
@@ -60,6 +90,7 @@ static int read_gpus(const struct session *s, const char *root, struct survey *v
         r = json_parse(outputs[i], strlen(outputs[i]), "the list of GPUs", &json, e);
         if (r == 0)
             r = inventory_from_json(json, &v->nodes[i].inventory, e);
+        v->nodes[i].server = v->servers.names[i];
         v->nodes[i].hardware = v->hardware[i];
         v->count += r == 0;
     }
@@ -67,15 +98,56 @@ static int read_gpus(const struct session *s, const char *root, struct survey *v
     return r;
 }
 
-static int read_config(const struct session *s, const char *root, struct survey *v, struct err *e)
+/* Without comments, empty lines and the key that install.sh adds. Caller frees. */
+static char *settings_of(const char *yaml)
 {
-    auto_free char *first = text_fmt("%.*s", (int)strcspn(s->hosts, ","), s->hosts);
+    struct text t = TEXT_INIT;
+    auto_free char *copy = text_dup(yaml);
+    for (char *rest = copy, *line; (line = strsep(&rest, "\n"));) {
+        const char *start = line + strspn(line, " \t");
+        if (*start && *start != '#' && !text_starts(line, "cluster:"))
+            text_addf(&t, "%s\n", line);
+    }
+    return text_take(&t);
+}
+
+/* A server that has given Slurm no GPU yet gives it those of its queue. */
+static int read_server(struct survey *v, size_t i, const char *path, const char *yaml,
+                       struct err *e)
+{
+    struct divvyd_config config;
+    auto_free char *name = text_fmt("%s:%s", v->servers.names[i], path);
+    int r = divvyd_config_parse(name, yaml, strlen(yaml), &config, e);
+    if (r < 0)
+        return r;
+    bool moves = !has_slurms_gpus(&v->nodes[i].inventory);
+    if (moves && config.gpus_managed)
+        r = err_set(e, -EINVAL,
+                    "%s sets the pools at each start of divvyd; put the GPUs in pool slurm there",
+                    name);
+    if (moves)
+        plan_move(&v->nodes[i].inventory);
+    if (i == 0)
+        v->config = config;
+    else
+        divvyd_config_done(&config);
+    return r;
+}
+
+static int read_configs(const struct session *s, const char *root, struct survey *v, struct err *e)
+{
     auto_free char *path = file_under(root, PATH_CONFIG_FILE);
-    auto_free char *name = text_fmt("%s:%s", first, path);
     char **texts = NULL;
-    int r = hosts_output(first, "sh -c 'test -e \"$0\" || exit 0; cat \"$0\"'", path, &texts, e);
-    if (r == 0)
-        r = divvyd_config_parse(name, texts[0], strlen(texts[0]), &v->config, e);
+    int r = hosts_output(s->hosts, "sh -c 'test -e \"$0\" || exit 0; cat \"$0\"'", path, &texts, e);
+    for (size_t i = 0; r == 0 && texts[i]; i++) {
+        auto_free char *own = settings_of(texts[i]), *first = settings_of(texts[0]);
+        r = read_server(v, i, path, texts[i], e);
+        if (!text_same(own, first))
+            slurm_omission_add(&v->omissions,
+                               "time limits, accounts and quotas that differ from the first "
+                               "server's, in the divvy.yaml of",
+                               v->servers.names[i]);
+    }
     strv_free(texts);
     return r;
 }
@@ -106,8 +178,16 @@ static uint32_t units_per_gpu(const struct survey *v)
     return units ? units : SLURM_GPU_UNITS;
 }
 
-static int generate(const struct session *s, const struct survey *v, struct slurm_file *ret,
-                    struct err *e)
+static void print_omissions(const char *script)
+{
+    for (const char *at = script; (at = strstr(at, "\n" SLURM_OMISSION)); at++) {
+        const char *what = at + strlen("\n" SLURM_OMISSION);
+        subcommand_note("not carried over: %.*s", (int)strcspn(what, "\n"), what);
+    }
+}
+
+static int generate(const struct session *s, const struct survey *v, bool with_installer,
+                    struct slurm_file *ret, struct err *e)
 {
     AUTO(text) struct text script = TEXT_INIT, tres = TEXT_INIT;
     auto_free char *plugin = slurm_plugin_path(v->release), *profiles = list_profiles(v);
@@ -121,7 +201,9 @@ static int generate(const struct session *s, const struct survey *v, struct slur
         .host = { .plugin = plugin, .root = s->root, .release = v->release, .all_requests = true },
         .nodes = v->nodes,
         .count = v->count,
-        .default_time_us = v->config.default_time_us,
+        /* Slurm's DefaultTime is a hard limit. Without it, a job gets the longest one. */
+        .default_time_us = v->config.soft_defaults ? 0 : v->config.default_time_us,
+        .kill_wait_us = v->config.kill_wait_us,
         .max_time_us = v->config.max_time_us,
         .half_life_us = v->config.half_life_us,
         .tres = tres.buf,
@@ -129,6 +211,11 @@ static int generate(const struct session *s, const struct survey *v, struct slur
     };
     if (r == 0)
         r = slurm_new_cluster_files(&cluster, ret, e);
+    if (r == 0 && with_installer)
+        slurm_installer_add(&cluster, ret);
+    text_add(&script, v->omissions.buf);
+    if (r == 0)
+        print_omissions(script.buf);
     while (ret->name)
         ret++;
     *ret = (struct slurm_file){ "accounts.sh", text_take(&script) };
@@ -137,19 +224,21 @@ static int generate(const struct session *s, const struct survey *v, struct slur
 
 int slurm_cluster_conf(const struct session *s, const struct slurm_args *c)
 {
-    AUTO(survey) struct survey v = { .count = 0 };
-    struct slurm_file files[SLURM_FILES_MAX] = { { .name = NULL } };
+    AUTO(survey) struct survey v = { .omissions = TEXT_INIT };
+    struct slurm_file files[SLURM_FILES_MAX + SLURM_INSTALLER_FILES] = { { .name = NULL } };
     struct err e = ERR_INIT;
     const char *root = s->root ? s->root : "/";
-    int r = ask_slurmd(s, "-C", &v.hardware, &e);
+    int r = server_list_parse(&v.servers, s->hosts, NULL, &e) < 0 ? e.code : 0;
+    if (r == 0)
+        r = ask_slurmd(s, "-C", &v.hardware, &e);
     if (r == 0)
         r = read_release(s, &v, &e);
     if (r == 0)
         r = read_gpus(s, root, &v, &e);
     if (r == 0)
-        r = read_config(s, root, &v, &e);
+        r = read_configs(s, root, &v, &e);
     if (r == 0)
-        r = generate(s, &v, files, &e);
+        r = generate(s, &v, c->dir != NULL, files, &e);
     int status = r < 0 ? subcommand_fail(s, &e) : slurm_output_files(s, c->dir, files);
     slurm_files_done(files);
     return status;

@@ -96,7 +96,8 @@ static int write_files(const struct session *s, const char *dir, const struct sl
     if (r == 0 && fd < 0)
         r = err_sys(&e, "cannot open %s", dir);
     for (; r == 0 && files->name; files++)
-        r = file_replace(fd, files->name, files->text, strlen(files->text), 0644, &e);
+        r = file_replace(fd, files->name, files->text, strlen(files->text),
+                         text_starts(files->text, "#!") ? 0755 : 0644, &e);
     return r < 0 ? subcommand_fail(s, &e) : STATUS_OK;
 }
 

@@ -1,0 +1,61 @@
+#include "cmd/divvy/admin/slurm_omissions.h"
+
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/macros.h"
+
+void slurm_omission_add(struct text *t, const char *what, const char *name)
+{
+    auto_free char *line = text_fmt(SLURM_OMISSION "%s%s%s", what, name[0] ? " " : "", name);
+    text_make_printable(line);
+    text_addf(t, "%s\n", line);
+}
+
+static bool has_hard_limit(int limit)
+{
+    return limit == TASK_LIMIT_AUTO || limit == TASK_LIMIT_SHARE;
+}
+
+void slurm_omissions_add(struct text *t, const struct divvyd_config *c)
+{
+    bool counts_node = c->node.cpus != COUNT_AUTO || c->node.memory != COUNT_AUTO;
+    const struct {
+        bool applies;
+        const char *what;
+    } rows[] = {
+        { true, "past usage, and Divvy's access to earlier jobs and their logs" },
+        { true, "--freeze, --retries, --again, --gpu-mem auto, --container, hooks such as "
+                "--on-end, the tables of sweeps, and divvy ide, attach and signal" },
+        { true, "services and bookings, except on GPUs that stay in pool queue" },
+        { true, "a default of CPUs and RAM for each server; all get that of the smallest" },
+        { true, "the weights of order; Slurm orders by QOS, fair-share and age" },
+        { c->soft_defaults || !has_hard_limit(c->task_limits.memory),
+          "the use of free RAM; a job without --mem is killed above its default" },
+        { c->soft_defaults, "the growth of a GPU share beyond its --gpu-mem" },
+        { c->soft_defaults && c->default_time_us,
+          "the soft default time; a job without --time counts as running for its whole limit" },
+        { !has_hard_limit(c->task_limits.cpu), "the use of idle CPUs; a job gets only its own" },
+        { c->task_limits.pids != TASK_LIMIT_NONE, "the limit on a job's processes" },
+        { c->idle.after_us, "idle, the policy for jobs that do not use their GPUs" },
+        { c->long_jobs.per_user_ppm || c->long_jobs.spare_gpus, "long_jobs" },
+        { c->keep.part_ppm, "keep, the GPUs for short jobs" },
+        { c->gpu_mem == CONFIG_GPU_MEM_GROW, "gpu_mem: grow; a job gets the smallest slice" },
+        { c->shortest_first, "shortest_first" },
+        { c->dominant_charge, "dominant_charge; only GPUs are charged" },
+        { c->oom_rerun, "oom_rerun" },
+        { c->confine_containers, "confine_containers" },
+        { c->default_gpu, "the default GPU type" },
+        { c->prolog || c->epilog || c->event_hook, "prolog, epilog and event_hook, for jobs" },
+        { c->preempt_las || c->preempt_shares, "preemption for fair-share" },
+        { counts_node || c->node.jobs_count == COUNT_EXPLICIT,
+          "node; Slurm uses all CPUs and RAM" },
+        { c->pam, "pam" },
+        { !c->setuid, "the ban on setuid programs in jobs" },
+        { c->operators, "the rights of operators over jobs; use sacctmgr's AdminLevel" },
+        { c->account_count, "new members of groups; add each with sacctmgr" },
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (rows[i].applies)
+            slurm_omission_add(t, rows[i].what, "");
+}

@@ -1,0 +1,39 @@
+"""The files for a move from Divvy's queue to a cluster. tests/slurm/test_install.py installs them."""
+
+import harness
+
+SSH = """#!/bin/bash
+while [[ $1 = -* ]]; do shift; done
+exec sh -c "${*:2}"
+"""
+SLURMD = """#!/bin/sh
+[ "$1" = -V ] && echo slurm 22.05.8 || echo NodeName=gpu01 CPUs=16 RealMemory=64000
+"""
+
+
+def test_the_files_keep_the_limits_and_name_what_is_lost(box):
+    box.machine.up("a100-80gb:2")
+    divvy = box.divvy.start()
+    divvy.run("pool", "all", "queue")
+    divvy.run("mode", "gpu0", "whole")
+    for name, text in (("ssh", SSH), ("slurmd", SLURMD), ("uname", "#!/bin/sh\necho another-machine\n")):
+        harness.write_program(box.folder / name, text)
+    env = {"PATH": f"{box.folder}:{divvy.env['PATH']}"}
+
+    def generate(name, config):
+        divvy.configure(f"default_time: 1d\nmax_time: 7d\n{config}")
+        folder = box.folder / name
+        done = divvy.run("--host", "gpu01", "--root", divvy.root, "slurm", "conf", "--dir", folder, env=env)
+        return (folder / "slurm.conf").read_text(), " ".join(done.stderr.split())
+
+    conf, notes = generate("hard", "")
+    assert " DefaultTime=1440 MaxTime=10080\n" in conf and "free RAM" not in notes
+    conf, notes = generate("soft", "soft_defaults: on\nkill_wait: 5m\noom_rerun: on\n")
+    assert "DefaultTime" not in conf and " MaxTime=10080\n" in conf and "\nKillWait=300\n" in conf
+    assert "not carried over: the use of free RAM" in notes and "not carried over: oom_rerun" in notes
+    assert "Gres=gpu:a100:1," in conf and ",unit:mem:8," in conf
+    assert [card["pool"] for card in divvy.json("gpus")["cards"]] == ["queue"] * 2
+
+    assert "StorageHost=localhost\n" in (box.folder / "soft/slurmdbd.conf").read_text()
+    done = harness.run(box.folder / "soft/install.sh", env=env, check=False)
+    assert done.returncode == 1 and "run this script as root on" in done.stderr
