@@ -66,6 +66,7 @@ def test_it_is_explained_and_its_gpu_returns_with_it(box):
         for command in ("status",), ("why", job), ("why", waiting), ("health",):
             assert f"process {pid} " in divvy.run(*command, check=False).stdout, command
         assert not divvy.json("health")["cards"][0]["takes_jobs"]
+        assert f"job {job} is still ending" in " ".join(divvy.run("doctor", check=False).stdout.split())
     assert divvy.wait(job)["state"] == "cancelled"
     assert divvy.wait(waiting)["state"] == "completed"
     assert divvy.json("health")["cards"][0]["state"] == "ok"
