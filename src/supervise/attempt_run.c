@@ -127,6 +127,13 @@ static int prepare_containers(struct attempt *a, struct err *e)
     return r;
 }
 
+/* An administrator needs the path to find the mount. It comes last, as a long text is cut. */
+static int name_hung_directory(const struct job_spec *job, struct err *e)
+{
+    auto_free char *cause = text_dup(e->text);
+    return err_set(e, -ETIMEDOUT, "%s (it runs in %s)", cause, job->cwd);
+}
+
 static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
 {
     int r = listen_early(a, e);
@@ -158,6 +165,8 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
         r = prepare_containers(a, e);
     if (r == 0)
         r = spawn_tasks(a, e);
+    if (r == -ETIMEDOUT && a->later)
+        return name_hung_directory(&s->job, e);
     if (r < 0)
         return r;
     docker_watch_open(&a->docker, s, a->running);

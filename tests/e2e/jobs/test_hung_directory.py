@@ -71,6 +71,7 @@ def test_a_colleague_gets_the_gpu_and_the_sweep_runs_afterwards(box):
         why = " ".join(site.divvy.run("why", sweep[-1], user=ANNA).stdout.split())
         assert f"job {first}_1 could not start" in why and "does not respond" in why
         assert "does not respond" not in site.divvy.run("why", sweep[-1], user=BEN).stdout
+        assert str(site.nas) in why and str(site.nas) in site.divvy.run("status", check=False).stdout
     site.advance(700)
     site.complete(*sweep)
     assert sorted(file.read_text() for file in site.nas.glob("*.out")) == ["ran\n"] * 5
