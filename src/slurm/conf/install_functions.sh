@@ -197,12 +197,14 @@ check_running_jobs() {
 
 generation() { stat -c %.9Y install.sh; }
 
-edited_lines() { cat ./*.conf | grep -vxFf <(echo "$generated"); }
+settings() { sed 's/#.*//' "$@" | tr -s ' \t' '\n' | sort -u; }
+
+edited_settings() { settings ./*.conf | grep -vxFf <(settings <<<"$generated"); }
 
 # Newly generated files must not undo what an administrator changed in the previous ones.
 check_edits() {
     [ -s $records/edits ] && [ "$(cat $records/generation)" != "$(generation)" ] || return 0
-    grep -vxFf <(cat ./*.conf) $records/edits |
+    grep -vxFf <(settings ./*.conf) $records/edits |
         sed "s|^|these files lack an earlier edit; repeat it, or delete it from $records/edits: |"
 }
 
@@ -282,7 +284,7 @@ prepare_machine() {
 start_controller() {
     umask 077
     write_file slurmdbd.conf slurm 600 || return
-    edited_lines >$records/edits
+    edited_settings >$records/edits
     generation >$records/generation
     touch $records/database &&
         sql "CREATE DATABASE IF NOT EXISTS $database;
