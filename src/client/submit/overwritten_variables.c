@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/environment.h"
+#include "base/macros.h"
 #include "base/map.h"
 #include "base/parse/string_table.h"
 #include "client/command/sweep_runs.h"
@@ -12,13 +13,20 @@
 
 /* The shell changes these by itself. */
 static const char *const bookkeeping[] = { "_", "PWD", "OLDPWD", "SHLVL" };
+/* These come and go with a login, a terminal or an enclosing job, and are nobody's setting. */
+static const char *const session_prefixes[] = {
+    "_",      "COLORTERM", "DBUS_", "DISPLAY=", "DIVVY_", "OLDPWD=", "PWD=",    "SHLVL=",
+    "SLURM_", "SSH_",      "STY=",  "TERM",     "TMUX",   "VSCODE_", "WINDOW=", "XDG_SESSION_"
+};
 
 /* Each object has variable names as its keys. */
 struct review {
     struct client *client;
     json_t *shell; /* the caller's values, without those that the correction names */
+    json_t *named; /* those that it names */
     json_t *first; /* the values of the first job; null: not set */
     json_t *differing, *overwritten, *kept;
+    json_t *unset;       /* a target has them, and the caller does not */
     struct map compared; /* set of the IDs of jobs and arrays */
     struct map swept;    /* set of the IDs of sweeps */
 };
@@ -26,10 +34,12 @@ struct review {
 static void review_done(struct review *r)
 {
     json_decref(r->shell);
+    json_decref(r->named);
     json_decref(r->first);
     json_decref(r->differing);
     json_decref(r->overwritten);
     json_decref(r->kept);
+    json_decref(r->unset);
     map_done(&r->compared);
     map_done(&r->swept);
 }
@@ -50,6 +60,33 @@ static json_t *shell_values(const json_t *environment)
     return values;
 }
 
+static json_t *named_variables(const json_t *environment)
+{
+    const json_t *named = json_object_get(environment, "named");
+    json_t *names = json_object();
+    for (size_t i = 0; i < json_array_size(named); i++)
+        json_put_bool(names, json_string_value(json_array_get(named, i)), true);
+    return names;
+}
+
+static bool is_of_session(const char *variable)
+{
+    for (size_t i = 0; i < ARRAY_LEN(session_prefixes); i++)
+        if (text_starts(variable, session_prefixes[i]))
+            return true;
+    return false;
+}
+
+static void add_unset(struct review *r, char *const *env)
+{
+    for (char *const *variable = env; variable && *variable; variable++) {
+        auto_free char *name = text_ndup(*variable, strcspn(*variable, "="));
+        if (!json_object_get(r->shell, name) && !json_object_get(r->named, name) &&
+            !is_of_session(*variable) && !own_variables_has(env, name))
+            json_put_bool(r->unset, name, true);
+    }
+}
+
 static void add_job(struct review *r, uint64_t id, bool is_target)
 {
     AUTO(job_spec) struct job_spec job = { .name = NULL };
@@ -60,6 +97,8 @@ static void add_job(struct review *r, uint64_t id, bool is_target)
     map_put(&r->compared, id, r);
     if (correction_read_job(r->client, id, NULL, &job) < 0)
         return;
+    if (is_target)
+        add_unset(r, job.env);
     json_object_foreach(r->shell, name, new_value)
     {
         const char *value = environment_find(job.env, name);
@@ -109,16 +148,19 @@ void overwritten_variables_note(struct client *c, const struct job_ids *targets,
     AUTO(review)
     struct review r = { .client = c,
                         .shell = shell_values(environment),
+                        .named = named_variables(environment),
                         .first = json_object(),
                         .differing = json_object(),
                         .overwritten = json_object(),
-                        .kept = json_object() };
+                        .kept = json_object(),
+                        .unset = json_object() };
     for (size_t i = 0; i < targets->count; i++)
         add_job(&r, targets->items[i].id, true);
     for (size_t i = 0; i < targets->count; i++)
         add_sweep_of(&r, targets->items[i].id);
     auto_free char *lost = list_names(r.overwritten, r.differing);
     auto_free char *kept = list_names(r.kept, r.kept);
+    auto_free char *unset = list_names(r.unset, r.unset);
     if (lost)
         subcommand_note("--env all gives your shell's values to variables that differed between "
                         "the tasks: %s",
@@ -127,4 +169,8 @@ void overwritten_variables_note(struct client *c, const struct job_ids *targets,
         subcommand_note("--env all leaves the variables that a job has named with --env: %s; to "
                         "replace one, name it again",
                         kept);
+    if (unset)
+        subcommand_note("--env all keeps these variables, although your shell does not have them: "
+                        "%s; --env none,all drops them, and also those named with --env",
+                        unset);
 }

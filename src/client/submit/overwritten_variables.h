@@ -11,7 +11,8 @@
 
 /*
  * Call it before `change` is applied to `targets`. If it has --env all, names the variables that it
- * overwrites and that differ between the targets and their sweeps, and those that a job keeps.
+ * overwrites and that differ between the targets and their sweeps, and those that a job keeps,
+ * because it has named them or because the caller has no value for them.
  */
 void overwritten_variables_note(struct client *c, const struct job_ids *targets,
                                 const json_t *change);

@@ -399,10 +399,10 @@ static bool restore_candidate(struct search *s, const struct api_caller *who, st
 }
 
 uint64_t rerun_restore_dependents(struct daemon *d, const struct api_caller *who,
-                                  const uint64_t *ids, size_t count, json_t *move,
+                                  const uint64_t *ids, size_t count, const json_t *change,
                                   struct text *notes)
 {
-    AUTO(search) struct search s = { .daemon = d, .move = move };
+    AUTO(search) struct search s = { .daemon = d, .move = json_object_get(change, "snapshot") };
     struct restored done = { .names = TEXT_INIT };
     for (size_t i = 0; i < count; i++)
         add_origin(&s, ids[i]);
@@ -419,6 +419,8 @@ uint64_t rerun_restore_dependents(struct daemon *d, const struct api_caller *who
     if (done.has_script)
         text_add(rerun_note(notes),
                  "they run their job scripts as first submitted, without later edits");
+    if (done.count && json_object_get(change, "environment"))
+        text_add(rerun_note(notes), "--env does not apply to the restored jobs");
     text_done(&done.names);
     return done.first_id;
 }

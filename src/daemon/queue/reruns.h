@@ -25,11 +25,11 @@ void rerun_select_tasks(struct job_spec *s, const char *array, struct text *note
 int rerun_keep_dependency(struct daemon *d, struct job_spec *s, struct text *notes, struct err *e);
 /*
  * Resubmits the caller's jobs that were cancelled for want of these jobs or arrays, directly or in
- * turn, and that have something to wait for again. Returns the first new ID, or 0. `move` is that of
- * rerun_move_snapshot, or NULL.
+ * turn, and that have something to wait for again. Returns the first new ID, or 0. Of the rerun's
+ * `change`, they get only the new snapshot.
  */
 uint64_t rerun_restore_dependents(struct daemon *d, const struct api_caller *who,
-                                  const uint64_t *ids, size_t count, json_t *move,
+                                  const uint64_t *ids, size_t count, const json_t *change,
                                   struct text *notes);
 /* Names the command that does so for job `id`, if it would restore anything. */
 void rerun_offer_dependents(struct daemon *d, uid_t uid, uint64_t id, struct text *notes);

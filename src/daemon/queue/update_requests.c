@@ -436,14 +436,14 @@ static int resubmit_job(struct daemon *d, struct route_call *c, struct err *e)
     if (r < 0)
         return r;
     bool failed = take_failed(c->body);
-    auto_json json_t *move = json_incref(json_object_get(c->body, "snapshot"));
+    auto_json json_t *change = json_copy(c->body); /* The next call removes keys. */
     r = resubmission_spec(d, c->id, c->body, failed, &spec, &notes, e);
     bool only_dependents = failed && r == -EALREADY;
     if (r == 0)
         r = submit_accept(d, c->req, c->who, &spec, &notes, &reply.id, e);
     if (r < 0 && !only_dependents)
         return commit_defer_error(d, c->req, e);
-    uint64_t restored = failed ? rerun_restore_dependents(d, c->who, &c->id, 1, move, &notes) : 0;
+    uint64_t restored = failed ? rerun_restore_dependents(d, c->who, &c->id, 1, change, &notes) : 0;
     if (!failed)
         rerun_offer_dependents(d, c->who->uid, reply.id, &notes);
     if (only_dependents)
@@ -511,7 +511,7 @@ struct copies {
     struct job_spec *specs;
     struct text *notes;
     uint64_t *failed; /* the IDs of the items with "failed" */
-    json_t *move;     /* the first of their changes of snapshot */
+    json_t *change;   /* one of those items: the first with a snapshot, if any */
     size_t count, failed_count;
 };
 
@@ -524,7 +524,7 @@ static void copies_done(struct copies *l)
     free(l->specs);
     free(l->notes);
     free(l->failed);
-    json_decref(l->move);
+    json_decref(l->change);
 }
 
 static int add_copy(struct daemon *d, struct route_call *c, json_t *item, struct copies *l,
@@ -539,8 +539,10 @@ static int add_copy(struct daemon *d, struct route_call *c, json_t *item, struct
     if (r < 0)
         return r;
     bool failed = take_failed(item);
-    if (failed && !l->move)
-        l->move = json_incref(json_object_get(item, "snapshot"));
+    if (failed && !json_object_get(l->change, "snapshot")) {
+        json_decref(l->change);
+        l->change = json_copy(item);
+    }
     if (failed)
         l->failed[l->failed_count++] = (uint64_t)id;
     return resubmission_spec(d, (uint64_t)id, item, failed, &l->specs[i], &l->notes[i], e);
@@ -553,7 +555,7 @@ static void finish_copies(struct daemon *d, const struct api_caller *who, struct
     json_t *notes = json_object_get(response, "notes");
     size_t accepted = json_array_size(notes);
     if (accepted && l->failed_count)
-        (void)rerun_restore_dependents(d, who, l->failed, l->failed_count, l->move,
+        (void)rerun_restore_dependents(d, who, l->failed, l->failed_count, l->change,
                                        &l->notes[accepted - 1]);
     for (size_t i = 0; i < accepted; i++) {
         const char *own = json_string_value(json_array_get(notes, i));

@@ -1,0 +1,52 @@
+"""A rerun says what it keeps and what it overwrites."""
+
+import pytest
+
+import harness
+
+
+def in_shell(divvy, variables, *words):
+    return harness.run(divvy.client, *map(str, words), env={**divvy.env, **variables}, cwd=divvy.root.parent).stderr
+
+
+def test_env_all_names_a_variable_that_was_unset_since(divvy, box):
+    first = {"SMOKE_TEST": "1", "EPOCHS": "1", "SSH_TTY": "/dev/pts/9"}
+    in_shell(divvy, first, "submit", "--env", "DATA=cifar", "--", "sh", "-c", "echo $SMOKE_TEST >seen")
+    divvy.wait(1)
+    assert "does not have" not in in_shell(divvy, first, "submit", "--again", 1, "--wait", "--env", "all")
+    for words, seen, named in ("all,EPOCHS=9", "1\n", True), ("none,all", "\n", False):
+        said = in_shell(divvy, {}, "submit", "--again", 1, "--wait", "--env", words)
+        assert (box.folder / "seen").read_text() == seen
+        assert ("does not have them: SMOKE_TEST;" in said) == named
+
+
+@pytest.mark.parametrize(
+    "options, is_lost",
+    [
+        (["--output", "train.log"], True),
+        (["--output", "train-%a.log", "--array", "1"], True),
+        (["--output", "train.log", "--append"], False),
+        (["--array", "1"], False),
+        ([], False),
+    ],
+)
+def test_the_note_says_whether_the_first_log_remains(divvy, box, options, is_lost):
+    job = divvy.submit(*options, "--", "sh", "-c", "echo run $DIVVY_JOB_ID; false")
+    divvy.wait(job)
+    copy = divvy.submit("--again", job)
+    divvy.wait(copy)
+    logs = "".join(path.read_text() for pattern in ("*.log", "*.out") for path in box.folder.glob(pattern))
+    assert (f"run {job}\n" not in logs) == is_lost
+    assert ("a log of the same name" in divvy.notes(copy)) == is_lost
+
+
+@pytest.mark.parametrize("scope", [[], ["--sweep"]])
+def test_a_correction_says_that_restored_jobs_keep_their_environment(divvy, box, scope):
+    train = divvy.submit("--hold", "--env", "DATA=old", "--", "sh", "-c", '[ "$DATA" = new ]')
+    divvy.submit("--after", train, "--env", "DATA=old", "--", "sh", "-c", "echo $DATA >evaluated")
+    divvy.run("release", train)
+    divvy.wait(2)
+    said = in_shell(divvy, {}, "submit", "--again", train, *scope, "--failed", "--env", "DATA=new")
+    divvy.wait(4)
+    assert (box.folder / "evaluated").read_text() == "old\n"
+    assert "--env does not apply to the restored jobs" in said
