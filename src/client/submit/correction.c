@@ -135,6 +135,34 @@ static void warn_of_command(const struct session *s, const struct job_spec *job)
                         variable);
 }
 
+static size_t count_places(char *const *argv, const char *placeholder)
+{
+    size_t count = 0;
+    for (; argv && *argv; argv++)
+        for (const char *at = *argv; (at = strstr(at, placeholder)); at++)
+            count++;
+    return count;
+}
+
+/* As in `--lr 0.05 --out runs/{lr}`. The value is still used, so the sweep's table cannot mark it. */
+static void warn_of_fewer_places(struct client *c, const struct job_view *v,
+                                 const struct job_spec *corrected)
+{
+    AUTO(job_spec) struct job_spec old = { .name = NULL };
+    json_t *values = json_object_get(v->json, "params");
+    if (!values || correction_read_job(c, v->id, NULL, &old) < 0)
+        return;
+    for (void *at = json_object_iter(values); at; at = json_object_iter_next(values, at)) {
+        auto_free char *placeholder = text_fmt("{%s}", json_object_iter_key(at));
+        size_t places = count_places(corrected->argv, placeholder);
+        if (places && places < count_places(old.argv, placeholder))
+            subcommand_note("the new command has %s in fewer places, but the sweep's table will "
+                            "list its results under the old values; for other values, submit a "
+                            "new sweep",
+                            placeholder);
+    }
+}
+
 /* If divvyd refuses the corrected job, the request itself will say why. */
 static int check_job(const struct session *s, struct client *c, const struct job_view *v,
                      const json_t *change, struct err *e)
@@ -152,8 +180,10 @@ static int check_job(const struct session *s, struct client *c, const struct job
         return err_set(e, r, "%s", problem.text);
     if (r > 0)
         subcommand_note("%s", problem.text);
-    if (has_command)
-        warn_of_command(s, &job);
+    if (!has_command)
+        return 0;
+    warn_of_command(s, &job);
+    warn_of_fewer_places(c, v, &job);
     return 0;
 }
 

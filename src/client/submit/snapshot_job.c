@@ -319,6 +319,12 @@ int job_snapshot_check_kept(const struct job_command *job, struct err *e)
                    dir, option_of_job(job));
 }
 
+bool job_snapshot_is_used(const struct job_command *job)
+{
+    auto_free char *dir = snapshot_of_job(job);
+    return dir != NULL;
+}
+
 void job_snapshot_note_copy(const struct job_snapshot *s, const struct job_command *job)
 {
     auto_free char *old = snapshot_of_job(job);

@@ -42,6 +42,8 @@ int job_snapshot_adopt(const struct job_command *job, struct err *e);
 int job_snapshot_check_kept(const struct job_command *job, struct err *e);
 /* Says on standard error which files the job's copy runs, if the job has a snapshot. */
 void job_snapshot_note_copy(const struct job_snapshot *s, const struct job_command *job);
+/* True if the job has --freeze or --snapshot. */
+bool job_snapshot_is_used(const struct job_command *job);
 /* The files stay. */
 void job_snapshot_done(struct job_snapshot *s);
 

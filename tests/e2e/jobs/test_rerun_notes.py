@@ -3,6 +3,7 @@
 import pytest
 
 import harness
+from frozen_projects import project  # noqa: F401
 
 
 def in_shell(divvy, variables, *words):
@@ -50,3 +51,26 @@ def test_a_correction_says_that_restored_jobs_keep_their_environment(divvy, box,
     divvy.wait(4)
     assert (box.folder / "evaluated").read_text() == "old\n"
     assert "--env does not apply to the restored jobs" in said
+
+
+@pytest.mark.parametrize("scope", [[], ["--sweep"]])
+def test_a_rerun_names_old_code_that_only_some_tasks_keep(divvy, project, scope):
+    def again(*words):
+        said = divvy.run("submit", "--wait", "--again", *words, cwd=project.path, check=False).stderr
+        divvy.run("wait", "--sweep", 1, check=False)
+        return said
+
+    project.commit({"job.sh": "#!/bin/bash\nfalse\n"})
+    divvy.run("submit", "--wait", "--array", "0-1", "job.sh", cwd=project.path, check=False)
+    assert "latest run" not in again("1_0", "--", "false")
+    again("1_1", "--freeze")
+    assert "copies the latest run, #3," in again("1_0")
+    again("1_1")
+    said = again(1, *scope, "--failed")
+    assert said.count("job.sh as it was first submitted") == said.count("files of the job's snapshot") == 1
+
+
+def test_a_correction_warns_if_only_a_directory_keeps_the_parameter(divvy):
+    job = divvy.submit("--hold", "--param", "lr=0.01,0.1", "--", "echo", "{lr}", "runs/{lr}")
+    assert "fewer" not in in_shell(divvy, {}, "change", job, "--", "echo", "--lr={lr}", "out/{lr}")
+    assert "{lr} in fewer places" in in_shell(divvy, {}, "change", job, "--", "echo", "0.05", "out/{lr}")

@@ -285,10 +285,10 @@ static bool resumes_sweep(const struct submit_call *call)
 }
 
 static void note_what_is_kept(struct client *c, const struct submit_call *call,
-                              const struct job_view *v, const json_t *change)
+                              const struct job_view *v, const struct job_ids *sources,
+                              const json_t *change)
 {
-    job_snapshot_note_copy(&call->snapshot, &v->command);
-    correction_note_old_script(&v->command, change);
+    resume_note_old_code(c, &call->snapshot, v, sources, change);
     correction_note_other_program(c, v, change);
     if (call->failed && !call->again.sweep)
         sweep_note_failure_hold_of(c, v);
@@ -322,7 +322,7 @@ static int submit_copy(const struct session *s, struct client *c, const struct s
     if (r < 0)
         return subcommand_fail(s, &e);
     submit_notice_print(job.note);
-    note_what_is_kept(c, call, v, change);
+    note_what_is_kept(c, call, v, NULL, change);
     int status = print_copy(s, call, "submitted", &job);
     bool waits = call->wait && !resumes_sweep(call);
     return status == STATUS_OK && waits ? wait_for_end(s, c, job.id, false) : status;
@@ -360,7 +360,7 @@ static int rerun_failed(const struct session *s, struct client *c, const struct 
         auto_json json_t *copies = resume_copies(failed, change);
         int status = batch_submit_copies(s, c, copies, call->quiet, &batch_id);
         if (status == STATUS_OK)
-            note_what_is_kept(c, call, v, change);
+            note_what_is_kept(c, call, v, failed, change);
         return status;
     }
     auto_json json_t *copy = json_copy(change);
@@ -459,7 +459,7 @@ static int copy_latest_runs(const struct session *s, struct client *c,
     int status = batch_submit_copies(s, c, copies, call->quiet, &batch_id);
     if (status != STATUS_OK)
         return status;
-    note_what_is_kept(c, call, first, change);
+    note_what_is_kept(c, call, first, sources, change);
     return call->wait ? wait_for_end(s, c, batch_id, true) : STATUS_OK;
 }
 
@@ -505,6 +505,8 @@ static int copy_job(const struct session *s, struct client *c, struct submit_cal
         return subcommand_usage_error(s, "%s", e.text);
     if (v->id == call->again.items[0].id) /* Several IDs are compared with each other. */
         overwritten_variables_note(c, call->again.count > 1 ? &call->again : &sources, change);
+    if (of_reruns && !call->failed && !wanted.batch && sources.count == 1)
+        resume_note_latest_run(&latest);
     if (call->failed)
         json_put_bool(change, "failed", true);
     return of_reruns ? copy_latest_runs(s, c, call, v, &latest, &sources, change)

@@ -1,7 +1,10 @@
 #include "cmd/divvy/sweep/resume.h"
 
+#include <inttypes.h>
 #include <string.h>
 
+#include "base/location/id_prefix.h"
+#include "client/submit/correction.h"
 #include "core/job/job_array.h"
 
 static void record_submission(size_t task, const struct job_view *run, void *submissions)
@@ -99,6 +102,31 @@ json_t *resume_change_for(const struct job_view *v, const struct job_id_arg *sou
         text_fmt("%s%s", source->indices, text_same(throttle, "%0") ? "" : throttle);
     json_put_text(copy, "array", array);
     return copy;
+}
+
+void resume_note_old_code(struct client *c, const struct job_snapshot *snapshot,
+                          const struct job_view *first, const struct job_ids *sources,
+                          const json_t *change)
+{
+    bool has_snapshot = false, has_script = false;
+    for (size_t i = 0; i == 0 || (sources && i < sources->count); i++) {
+        AUTO(job_view) struct job_view other = { .id = 0 };
+        if (i > 0 && client_job(c, sources->items[i].id, &other, NULL) < 0)
+            return;
+        const struct job_command *job = i > 0 ? &other.command : &first->command;
+        if (!has_snapshot)
+            job_snapshot_note_copy(snapshot, job);
+        if (!has_script)
+            correction_note_old_script(job, change);
+        has_snapshot |= job_snapshot_is_used(job);
+        has_script |= job->script != NULL;
+    }
+}
+
+void resume_note_latest_run(const struct job_view *latest)
+{
+    subcommand_note("this copies the latest run, %s%" PRIu64 ", with its corrections",
+                    id_prefix("#"), latest->id);
 }
 
 json_t *resume_copies(const struct job_ids *failed, json_t *change)

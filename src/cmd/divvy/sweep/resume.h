@@ -8,6 +8,7 @@
 #define DIVVY_CMD_DIVVY_SWEEP_RESUME_H
 
 #include "client/command/sweep_targets.h"
+#include "client/submit/snapshot_job.h"
 
 /* What --again selects, beside the job that it names. */
 struct resume_selection {
@@ -28,6 +29,16 @@ json_t *resume_change_for(const struct job_view *v, const struct job_id_arg *sou
 
 /* Returns the items for POST /v1/batch/again: `change` for each job or array of `failed`. */
 json_t *resume_copies(const struct job_ids *failed, json_t *change);
+
+/*
+ * Says once if a copy keeps an old snapshot, and once if it keeps an old job script. `first` is the
+ * view of the first of `sources`, which may be NULL if there is no other.
+ */
+void resume_note_old_code(struct client *c, const struct job_snapshot *snapshot,
+                          const struct job_view *first, const struct job_ids *sources,
+                          const json_t *change);
+/* Says that `latest` is copied in place of the job that the user has named. */
+void resume_note_latest_run(const struct job_view *latest);
 
 /* Changes and releases the jobs of `held`. Prints errors and returns an exit status. */
 int resume_held(const struct session *s, struct client *c, const struct job_ids *held,
