@@ -448,6 +448,9 @@ int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, st
 void attempt_remove_remnants(void *user, uint64_t job_id, uint32_t attempt)
 {
     struct daemon *d = user;
+    const struct job *j = jobs_find(d, job_id);
+    if (j && j->attempt && j->attempt->number == attempt)
+        return; /* a withdrawn try's number, and so its cgroup, is in use again */
     AUTO(cgroup) struct cgroup c = CGROUP_INIT;
     const char *root = systemd_units_cgroup_root(d);
     auto_free char *name = text_fmt("%" PRIu64 ".%u", job_id, attempt);
