@@ -204,6 +204,18 @@ static void try_all_of(struct daemon *d, uid_t uid)
     }
 }
 
+/*
+ * A long queue outlasts the day of retries, and the next fault would then fail it at once. The
+ * recovery of a withdrawn try's directory still needs the job's first failure.
+ */
+static void forget_failures_of(struct daemon *d, uid_t uid)
+{
+    struct job *j;
+    for (size_t i = 0; (j = jobs_next(d, &i));)
+        if (j->uid == uid && j->state == JOB_PENDING && retry_of(j) && !j->leftover)
+            forget_failures(j);
+}
+
 /* It keeps its entry, so that its start ends the wait of its owner's other jobs. */
 void start_retries_release(struct job *j)
 {
@@ -246,8 +258,10 @@ void start_retries_on_state_change(struct job *j)
         update_delays_of(j->daemon, j->uid);
     else if (j->state == JOB_PENDING)
         update_delay(j);
-    if (recovered)
-        try_all_of(j->daemon, j->uid);
+    if (!recovered)
+        return;
+    try_all_of(j->daemon, j->uid);
+    forget_failures_of(j->daemon, j->uid);
 }
 
 /* ---- reporting ---- */
