@@ -8,6 +8,8 @@
 #define LARGE_PARTS 10
 /* The most memory that the driver itself uses on an empty slice, in any generation. */
 #define SLICE_OWN_BYTES (UINT64_C(512) << 20)
+/* A vGPU reserves a sixteenth of its memory, another for ECC, and a little more. */
+#define VGPU_RESERVE_PARTS 8
 #define BUSY_PERCENT 10
 #define BUSY_US (30 * CLOCK_SECOND)
 /* The GPU's load is an average, so it includes a job that has just ended. */
@@ -48,9 +50,24 @@ uint64_t outside_gpu_used_bytes(const struct gpu *c)
     return MAX_OF(sum, beyond(c->mem_used_bytes, c->gpu_model.reserved_bytes));
 }
 
+/* The older memory query, which is used for all slices, counts a vGPU's reserve as used. */
+static uint64_t vgpu_reserve_bytes(const struct gpu *c, uint64_t total_bytes)
+{
+    return c->vgpu_guest ? total_bytes / VGPU_RESERVE_PARTS : 0;
+}
+
+static uint64_t reserve_in_used_bytes(const struct gpu *c)
+{
+    uint64_t reserved = 0;
+    if (telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, &reserved))
+        return 0;
+    return beyond(vgpu_reserve_bytes(c, c->mem_total_bytes), c->gpu_model.reserved_bytes);
+}
+
 uint64_t outside_slice_unlisted_bytes(const struct gpu *c, const struct slice *s)
 {
-    if (!s->mem_known || gpu_memory_is_ram(c) || s->mem_used_bytes <= SLICE_OWN_BYTES)
+    uint64_t own_bytes = SLICE_OWN_BYTES + vgpu_reserve_bytes(c, s->mem_total_bytes);
+    if (!s->mem_known || gpu_memory_is_ram(c) || s->mem_used_bytes <= own_bytes)
         return 0;
     for (size_t i = 0; i < c->process_count; i++)
         if (c->processes[i].gi == s->gi || c->processes[i].gi == NOT_AN_INSTANCE)
@@ -138,7 +155,8 @@ void outside_use_update(struct outside_use *u, const struct gpu *c, const struct
     u->computes = l.computes;
     if (!u->large)
         u->large_since_us = s->now_us;
-    u->large = outside_is_large(u->bytes - l.tolerated_bytes, c->mem_total_bytes);
+    uint64_t foreign_bytes = l.compute_bytes + beyond(u->unlisted_bytes, reserve_in_used_bytes(c));
+    u->large = outside_is_large(foreign_bytes, c->mem_total_bytes);
     update_busy(u, c, s, &l);
     u->sampled_us = s->now_us;
 }
