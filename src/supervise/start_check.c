@@ -25,9 +25,16 @@ static bool supervisor_needs_directory(const struct job_spec *job)
     return snapshot || job->freeze || job->container.image;
 }
 
+static bool claims_all_outputs(const struct jobdir_spec *s)
+{
+    return s->claim_output && (s->claim_error || !s->job.error);
+}
+
 int start_check_directory(struct attempt *a, struct err *e)
 {
-    if (!start_check_applies(a->spec) || !supervisor_needs_directory(&a->spec->job))
+    bool is_tried_in_time =
+        claims_all_outputs(a->spec) && !supervisor_needs_directory(&a->spec->job);
+    if (!start_check_applies(a->spec) || is_tried_in_time)
         return 0;
     return record_result(a, output_await_directory(a->spec, a->dir, e));
 }

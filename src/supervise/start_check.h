@@ -15,7 +15,10 @@ bool start_check_applies(const struct jobdir_spec *s);
 
 /* Each of the following waits for at most TASK_SETUP_US. A failure sets a->later or a->stop. */
 
-/* Tries the directory first, if the supervisor needs it for a container or a snapshot. */
+/*
+ * Tries the directory in a child outside the job, unless the claim of its output does so early
+ * enough. A task that hung there might be impossible to kill, and would keep the job's GPUs.
+ */
 int start_check_directory(struct attempt *a, struct err *e);
 /* Claims the default names of the output (output_claim). `s` is a->spec. */
 int start_check_claim_outputs(struct attempt *a, struct jobdir_spec *s, struct err *e);

@@ -9,7 +9,7 @@ import select
 import stat
 import struct
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 MNT_DETACH = 2
 FORGET, GETATTR, SETATTR, OPEN, WRITE, RELEASE, FLUSH, INIT, INTERRUPT = 2, 3, 4, 14, 16, 18, 25, 26, 36
@@ -50,8 +50,7 @@ def _reply(opcode: int, body: bytes) -> tuple[int, bytes]:
 
 
 @contextlib.contextmanager
-def over_quota(file: pathlib.Path) -> Iterator[None]:
-    """Writes to the file succeed, but it stays empty, and closing it fails."""
+def _served(path: pathlib.Path, kind: int, answers: Callable[[int], bool]) -> Iterator[None]:
     done = threading.Event()
 
     def serve(device: int) -> None:
@@ -61,12 +60,11 @@ def over_quota(file: pathlib.Path) -> Iterator[None]:
             with contextlib.suppress(FileNotFoundError):  # the caller was killed
                 request = os.read(device, 1 << 20)
                 opcode, unique = struct.unpack_from("=IQ", request, 4)
-                if opcode not in (FORGET, INTERRUPT):
+                if answers(opcode):
                     error, body = _reply(opcode, request[REQUEST_HEADER_BYTES:])
                     os.write(device, struct.pack("IiQ", 16 + len(body), -error, unique) + body)
 
-    file.touch()
-    with _mounted(file, stat.S_IFREG) as device:
+    with _mounted(path, kind) as device:
         server = threading.Thread(target=serve, args=(device,))
         server.start()
         try:
@@ -74,3 +72,14 @@ def over_quota(file: pathlib.Path) -> Iterator[None]:
         finally:
             done.set()
             server.join()
+
+
+def over_quota(file: pathlib.Path) -> contextlib.AbstractContextManager[None]:
+    """Writes to the file succeed, but it stays empty, and closing it fails."""
+    file.touch()
+    return _served(file, stat.S_IFREG, lambda opcode: opcode not in (FORGET, INTERRUPT))
+
+
+def hung_beyond_sigkill(directory: pathlib.Path) -> contextlib.AbstractContextManager[None]:
+    """The server reads each request and never replies, so not even SIGKILL ends an access."""
+    return _served(directory, stat.S_IFDIR, lambda opcode: opcode == INIT)

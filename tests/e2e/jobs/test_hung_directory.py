@@ -98,6 +98,18 @@ def test_directories_are_tried_in_turn_and_one_at_a_time(box):
     site.complete(second + 1, second, first + 1, without_gpu)
 
 
+@pytest.mark.parametrize("options", [(), ("--output", "log")])
+def test_a_try_that_cannot_be_killed_keeps_no_gpu(box, options):
+    site = Site(box)
+    hung, colleague = site.submit(ANNA, site.nas, *options), site.submit(BEN, site.local)
+    with failing_mounts.hung_beyond_sigkill(site.nas):
+        site.open()
+        site.time_out(hung)
+        site.complete(colleague)
+    site.divvy.run("release", hung)
+    site.complete(hung)
+
+
 def test_cancelling_the_hung_jobs_ends_the_wait(box):
     site = Site(box)
     hung, healthy = site.submit(ANNA, site.nas), site.submit(ANNA, site.local)
