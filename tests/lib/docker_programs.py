@@ -36,6 +36,9 @@ def run_client(verb, *words):
         env = [line for file in files for line in open(file).read().splitlines()]
         status = request({"options": options, "env": env, "command": words[image + 1 :]}, [1, 2])
         return DOCKERS_OWN_ERROR if status is None else status
+    if verb == "logs":
+        request("follow", [1])
+        return 0
     if request({}) is None:
         error = f"Cannot connect to the Docker daemon at unix://{SOCKET}."
         print(json.dumps({"ServerErrors": [error]}) if verb == "info" else error)
@@ -101,7 +104,7 @@ def run_daemon(listener_fd, *options):
     listener = socket.socket(fileno=int(listener_fd))
     listener.set_inheritable(False)
     listener.settimeout(0.05)
-    containers, stopping = {}, []
+    containers, followers, stopping = {}, [], []
     signal.signal(signal.SIGTERM, lambda *_: stopping.append(True))
     while not stopping:
         reap(containers, os.WNOHANG)
@@ -110,7 +113,11 @@ def run_daemon(listener_fd, *options):
         except TimeoutError:
             continue
         data, streams, *_ = socket.recv_fds(connection, 1 << 20, 2)
-        if streams:
+        if data == b'"follow"':
+            os.write(streams[0], b"following\n")
+            os.close(streams[0])
+            followers.append(connection)  # their logs end when the daemon does
+        elif streams:
             containers[start_container(json.loads(data), streams)] = connection
         else:
             reply(connection, "HTTP/1.0 200 OK\r\n\r\nOK" if data.startswith(b"GET") else "0")

@@ -283,7 +283,7 @@ static bool lacks_terminal(char **verb)
 /* `run` does too, and confine has it watched. */
 static bool waits_for_container(char **verb)
 {
-    return is_listed(verb[text_same(*verb, "container")], "wait attach start exec");
+    return is_listed(verb[text_same(*verb, "container")], "wait attach start exec logs");
 }
 
 static int wrap(int dir, const char *name, char **argv, struct err *e)

@@ -115,6 +115,14 @@ def test_the_same_holds_for_a_jobs_own_container(make_lab):
     assert CAUSE in lab.said("why", job)
 
 
+def test_the_same_holds_for_a_script_that_waits_by_following_the_log(make_lab):
+    lab = make_lab()
+    job = lab.submit("--", "docker", "logs", "--follow", "trainer")
+    until(lambda: "following" in lab.said("logs", job), "the job follows its container")
+    lab.docker.restart()
+    assert lab.divvy.wait(job)["state"] == "lost"
+
+
 def test_a_restart_after_the_jobs_container_has_finished_changes_nothing(make_lab):
     lab = make_lab()
     job = lab.train_in_own_container("sleep 1 && touch rest && while [ -e go ]; do sleep 0.1; done")
