@@ -157,6 +157,7 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
         r = frozen_job_start(a, e);
     if (r == 0)
         r = start_check_claim_outputs(a, s, e);
+    bool has_claimed = r == 0;
     if (r == 0 && s->first_line)
         output_note_add(s, s->first_line);
     if (r == 0)
@@ -167,6 +168,8 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
         r = spawn_tasks(a, e);
     if (r == -ETIMEDOUT && a->later)
         return name_hung_directory(&s->job, e);
+    if (r < 0 && a->later && has_claimed)
+        output_unclaim(s);
     if (r < 0)
         return r;
     docker_watch_open(&a->docker, s, a->running);

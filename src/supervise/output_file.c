@@ -20,6 +20,7 @@
 #define OOM_WAIT_MS 30000
 #define NOTE_WAIT_MS 2000
 #define SIZE_WAIT_MS 2000
+#define UNCLAIM_WAIT_MS 5000
 #define RESULT_WAIT_MS 5000
 
 /* As fork. The parent gets the read end of a pipe, and the child the write end. */
@@ -131,6 +132,36 @@ static bool is_regular_file(const char *path)
 {
     struct stat st;
     return lstat(path, &st) == 0 && S_ISREG(st.st_mode);
+}
+
+/* The present time replaces the mark (default_output.h). */
+static void unmark(const struct jobdir_spec *s, const char *name)
+{
+    auto_free char *path = job_output_path(name, s->job_id, 0);
+    if (path && is_regular_file(path))
+        (void)utimensat(AT_FDCWD, path, NULL, AT_SYMLINK_NOFOLLOW); /* else it stays taken */
+}
+
+static _Noreturn void unclaim_as_user(const struct jobdir_spec *s, int ended)
+{
+    if (child_continue_as_user(s, ended, NULL) < 0 || chdir(s->job.cwd) < 0)
+        _exit(1);
+    if (s->claim_output)
+        unmark(s, s->job.output);
+    if (s->claim_error)
+        unmark(s, s->job.error);
+    _exit(0);
+}
+
+void output_unclaim(const struct jobdir_spec *s)
+{
+    auto_close int fd = -1;
+    if (!s->claim_output && !s->claim_error)
+        return;
+    pid_t pid = fork_with_pipe(&fd);
+    if (pid == 0)
+        unclaim_as_user(s, fd);
+    (void)await_or_kill_child(pid, fd, UNCLAIM_WAIT_MS); /* else the next try takes another name */
 }
 
 /* Only the first task's start is known, if each task has its own file. */

@@ -17,6 +17,8 @@
  */
 int output_claim(const struct jobdir_spec *s, const char **name, const struct session *session,
                  int dir, uint32_t *ret_number, struct err *e);
+/* Lets the next try have the same names, after a try that has claimed them and written nothing. */
+void output_unclaim(const struct jobdir_spec *s);
 
 /* Looks at the working directory and the output. Fails only as task_await_file_system does. */
 int output_await_directory(const struct jobdir_spec *s, int dir, struct err *e);

@@ -85,6 +85,8 @@ def test_container_jobs_wait_while_docker_is_down(make_lab):
     lab.docker.start()
     lab.divvy.run("release", jobs[0], check=False)  # it may have started
     assert [lab.divvy.wait(job)["state"] for job in jobs] == ["completed"] * 3
+    for job in jobs:
+        assert [log.name for log in lab.home.glob(f"divvy-{job}.*")] == [f"divvy-{job}.out"]
 
 
 @pytest.mark.parametrize("options, outage", [((), "restart"), ((), "stop"), (("--live-restore",), "restart")])
