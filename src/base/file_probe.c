@@ -11,6 +11,10 @@
 
 #include "base/cleanup.h"
 #include "base/fds.h"
+#include "base/proc.h"
+#include "base/text.h"
+
+#define MEMORY_WAIT_MS 100
 
 static _Noreturn void try_reading(const char *path)
 {
@@ -58,4 +62,23 @@ bool file_responds(const char *path, int wait_ms)
     while (watcher > 0 && waitpid(watcher, NULL, 0) < 0 && errno == EINTR)
         continue;
     return read(verdict, &byte, 1) != 1;
+}
+
+static bool has_blocked_thread(pid_t pid)
+{
+    auto_free char *path = text_fmt("/proc/%d/task", (int)pid);
+    auto_dir DIR *threads = opendir(path);
+    struct proc_stat st;
+    for (pid_t thread; threads && proc_next(threads, &thread);) {
+        auto_free char *file = text_fmt("%d/stat", (int)thread);
+        if (proc_stat_read(dirfd(threads), file, &st) && st.uninterruptible)
+            return true;
+    }
+    return false;
+}
+
+bool process_memory_responds(pid_t pid)
+{
+    auto_free char *path = text_fmt("/proc/%d/cmdline", (int)pid);
+    return !has_blocked_thread(pid) || file_responds(path, MEMORY_WAIT_MS);
 }

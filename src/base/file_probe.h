@@ -12,11 +12,18 @@
 #define DIVVY_BASE_FILE_PROBE_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 /*
  * False if looking the path up, or reading a byte of a regular file, takes longer than `wait_ms`. An
  * error counts as a response. It leaves no child for the caller to reap.
  */
 bool file_responds(const char *path, int wait_ms);
+
+/*
+ * False if reading the process's `environ`, `cmdline` or `maps` would hang. A thread that maps a file
+ * of a hung server holds the lock that they need. Only a process with a blocked thread is probed.
+ */
+bool process_memory_responds(pid_t pid);
 
 #endif

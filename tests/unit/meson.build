@@ -91,7 +91,7 @@ unit_tests = [
   ['daemon/store', store_dep, ['backup', 'crash', 'job_dependencies', 'ended_jobs', 'job_environment',
     'gpu_faults', 'gpu_records', 'jobs', 'migrate', 'preemptions', 'estimate_accuracy', 'store',
     'usage_ledger']],
-  ['daemon/unmanaged', daemon_dep, ['unmanaged']],
+  ['daemon/unmanaged', daemon_dep, ['hung_process', 'unmanaged']],
   ['daemon/users', daemon_dep, ['nss_cache', 'nss_lookup', 'nss_workers']],
   ['supervise', [supervise_dep, rpc_dep], ['attach_server', 'batch_script_source', 'exit_status', 'step_allocations',
     'launcher', 'shim_injection', 'shm_cleanup',
@@ -130,6 +130,7 @@ endif
 wrapped = {
   'core/sched/sched_cost': ['place_request', 'priority_next', 'reserved_capacity_compute', 'allocation_conflicts'],
   'daemon/handlers/handlers': ['map_next'],
+  'daemon/unmanaged/hung_process': ['file_read', 'read'],
   'host/driver/gpu_openers': ['closedir'],
   'host/jobdir/jobdir': ['faccessat'],
   'libdivvy/divvy': ['malloc', 'calloc', 'asprintf', '__asprintf_chk'],

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/file_probe.h"
 #include "base/proc.h"
 
 #define COMMAND_LINE_BYTES 4096
@@ -32,6 +33,8 @@ static bool look_up(const struct server_state *s, const struct gpu_process *p,
 {
     struct proc_stat st;
     if (!proc_stat_of(p->pid, &st) || st.start_ticks != p->start_ticks || st.uninterruptible)
+        return false;
+    if (!process_memory_responds(p->pid))
         return false;
     int64_t tick_us = CLOCK_SECOND / sysconf(_SC_CLK_TCK);
     *ret = (struct process_details){ .pid = p->pid,

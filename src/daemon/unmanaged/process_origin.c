@@ -35,27 +35,6 @@ static char *read_of(pid_t pid, const char *name)
     return file_read(AT_FDCWD, path, STATUS_BYTES_MAX, &text, NULL, NULL) < 0 ? text_dup("") : text;
 }
 
-static bool has_blocked_thread(pid_t pid)
-{
-    auto_free char *path = text_fmt("/proc/%d/task", (int)pid);
-    auto_dir DIR *threads = opendir(path);
-    struct proc_stat st;
-    for (pid_t thread; threads && proc_next(threads, &thread);) {
-        auto_free char *file = text_fmt("%d/stat", (int)thread);
-        if (proc_stat_read(dirfd(threads), file, &st) && st.uninterruptible)
-            return true;
-    }
-    return false;
-}
-
-/* A thread that maps a file of a hung server holds the lock that environ and cmdline need. */
-static bool memory_is_readable(pid_t pid)
-{
-    const int wait_ms = 100;
-    auto_free char *path = text_fmt("/proc/%d/cmdline", (int)pid);
-    return !has_blocked_thread(pid) || file_responds(path, wait_ms);
-}
-
 /* "Groups:\t4 27 100", and the second number of "Gid:", the effective one. */
 static void read_groups(const char *status, struct process_origin *o)
 {
@@ -86,7 +65,8 @@ uint32_t process_origin_slurm_job(pid_t pid)
     struct proc_stat st;
     for (int i = 0; i < ANCESTORS_MAX && proc_stat_of(pid, &st); i++) {
         pid = st.parent;
-        auto_free char *title = memory_is_readable(pid) ? read_of(pid, "cmdline") : text_dup("");
+        auto_free char *title =
+            process_memory_responds(pid) ? read_of(pid, "cmdline") : text_dup("");
         if (text_starts(title, STEP_TITLE))
             job = (uint32_t)strtoul(title + strlen(STEP_TITLE), NULL, 10);
     }
@@ -138,7 +118,7 @@ bool process_origin_read(pid_t pid, uint64_t start_ticks, const char *root,
     auto_free char *path = text_fmt("/proc/%d", (int)pid);
     struct stat st;
     *ret = (struct process_origin)PROCESS_ORIGIN_INIT;
-    if (stat(path, &st) < 0 || !memory_is_readable(pid))
+    if (stat(path, &st) < 0 || !process_memory_responds(pid))
         return false;
     ret->uid = st.st_uid;
     auto_free char *status = read_of(pid, "status");

@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/file_probe.h"
 #include "base/proc.h"
 #include "base/text.h"
 
@@ -23,6 +24,8 @@ static bool has_entry(const char *environ_bytes, size_t len, const char *entry)
 
 static bool is_marked(int proc, pid_t pid, const char *attempt, const char *root)
 {
+    if (!process_memory_responds(pid))
+        return false;
     AUTO(proc_access) struct proc_access as_owner = proc_access_begin(pid);
     auto_free char *path = text_fmt("%d/environ", (int)pid);
     auto_free char *bytes = NULL;

@@ -15,7 +15,7 @@
 /*
  * Sends `sig` (0: count only) to every process, except the caller, whose initial environment has
  * DIVVY_ATTEMPT=`attempt` and DIVVY_ROOT=`root`. Returns their number. Scans /proc, which takes
- * milliseconds on a large server.
+ * milliseconds on a large server. Skips a process whose environment hangs (base/file_probe.h).
  */
 int env_tracking_signal(const char *root, const char *attempt, int sig, struct err *e);
 

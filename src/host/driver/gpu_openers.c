@@ -12,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/file_probe.h"
 #include "base/macros.h"
 #include "host/grant/grant.h"
 #include "base/parse/json_fields.h"
@@ -152,6 +153,8 @@ static bool is_of_instance(const char *job_root, const char *root)
 /* A NULL `root` accepts any instance. */
 static void read_attempt_id(int proc, pid_t pid, const char *root, char *job, size_t size)
 {
+    if (!process_memory_responds(pid))
+        return;
     AUTO(proc_access) struct proc_access as_owner = proc_access_begin(pid);
     auto_free char *path = text_fmt("%d/environ", (int)pid);
     auto_free char *bytes = NULL;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/file_probe.h"
 #include "base/proc.h"
 #include "host/driver/vgpu/internal.h"
 
@@ -21,7 +22,8 @@ static char *read_arguments(int proc, const char *pid, const char *vm_uuid)
     auto_free char *option = text_fmt("\n-uuid\n%s\n", vm_uuid);
     auto_free char *text = NULL;
     size_t len;
-    if (file_read(proc, path, COMMAND_LINE_MAX, &text, &len, NULL) < 0)
+    if (!process_memory_responds((pid_t)strtol(pid, NULL, 10)) ||
+        file_read(proc, path, COMMAND_LINE_MAX, &text, &len, NULL) < 0)
         return NULL;
     for (size_t i = 0; i < len; i++)
         if (!text[i])
