@@ -135,6 +135,15 @@ groups:
           summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }}{{ with $labels.GPU_I_ID }}, GPU instance {{ . }},{{ end }} is {{ $labels.state }} ({{ $labels.cause }}{{ with $labels.xid }} {{ . }}{{ end }})"
           action: "Jobs still run there. On the server: divvy health gpu{{ $labels.gpu }} shows the details."
 
+      # It outlasts a restart of a file server.
+      - alert: DivvyJobStuck
+        expr: divvy_jobs_stuck > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: a job cannot be killed; a file server or the GPU driver may hang"
+          action: "On the server: divvy status names the job and its process. Repair the mount, or reboot if the driver hangs."
+
       - alert: DivvyStranger
         expr: |
           divvy_stranger_seconds > 1800

@@ -81,6 +81,21 @@ tests:
               action: "On the server: systemctl status divvyd divvy-exporter. Running jobs are not affected."
 
   - interval: 1m
+    name: a job that cannot be killed
+    input_series:
+      - {series: 'divvy_jobs_stuck{instance="a"}', values: '1x10 0x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: DivvyJobStuck}
+      - eval_time: 6m
+        alertname: DivvyJobStuck
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "a: a job cannot be killed; a file server or the GPU driver may hang"
+              action: "On the server: divvy status names the job and its process. Repair the mount, or reboot if the driver hangs."
+      - {eval_time: 12m, alertname: DivvyJobStuck}
+
+  - interval: 1m
     name: unavailable GPUs
     input_series:
       - {series: 'divvy_card_closed{instance="a", gpu="2", UUID="GPU-2", reason="health"}', values: '1x400'}

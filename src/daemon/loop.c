@@ -35,6 +35,7 @@
 #include "daemon/jobs/readmission.h"
 #include "daemon/jobs/host_crash.h"
 #include "daemon/jobs/start_retries.h"
+#include "daemon/jobs/stuck.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/leases.h"
 #include "daemon/store/recovery/damage.h"
@@ -300,6 +301,7 @@ static void tick_before_scheduling(struct daemon *d)
     eligibility_check_times(d);
     start_retries_tick(d);
     host_crash_tick(d);
+    stuck_tick(d);
     maintenance_windows_expire(d);
     bookings_tick(d);
     eligibility_tick(d);

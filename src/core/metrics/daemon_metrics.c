@@ -32,6 +32,9 @@ static void add_daemon(struct metrics *m, const struct metrics_input *f)
     metrics_family(m, "divvy_store_up", METRICS_GAUGE,
                    "1 if divvyd can write to its database; otherwise 0, and no job starts.");
     metrics_row(m, "", f->store_writes);
+    metrics_family(m, "divvy_jobs_stuck", METRICS_GAUGE,
+                   "Jobs with a process that SIGKILL has not ended within a minute.");
+    metrics_row_u64(m, "", f->stuck_jobs);
     metrics_family(m, "divvy_driver_released", METRICS_GAUGE,
                    "1 while a maintenance of all GPUs has released the driver, otherwise 0.");
     metrics_row(m, "", f->driver_released);

@@ -101,6 +101,7 @@ struct metrics_input {
     size_t account_count;
     const struct metrics_jobs *jobs;
     size_t jobs_count;
+    size_t stuck_jobs;
     const uint64_t *ended; /* by enum job_state, since divvyd started */
     const struct estimate_accuracy *estimate_accuracy;
     const struct duration_histogram *cycles, *commits;

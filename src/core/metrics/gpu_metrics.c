@@ -244,6 +244,17 @@ static void instance_labels(const struct instance *i, struct text *ret)
 
 /* ---- health ---- */
 
+/* Where the driver cannot list every process, as under WSL2, such memory is normal on a GPU. */
+static bool is_closed_by_memory(const struct instance *i)
+{
+    const struct inventory_gpu *c = i->gpu;
+    if (!i->count)
+        return c->holder.kind == HOLDER_UNMANAGED && !c->holder.pid &&
+               gpu_memory_attributable(&c->gpu);
+    const struct inventory_allocation *slice = &c->slices[i->first];
+    return slice->health.state == HEALTH_SICK && !health_cause_name(slice); /* it has no fault */
+}
+
 static void add_health(struct metrics *m, const struct metrics_input *f, const struct instance *i)
 {
     (void)f; /* health is in the inventory */
@@ -253,14 +264,18 @@ static void add_health(struct metrics *m, const struct metrics_input *f, const s
     for (size_t k = 0; k < i->count; k++)
         if (allocation_at(i, k)->health.state > worst->health.state)
             worst = allocation_at(i, k);
-    if (worst->health.state == HEALTH_OK)
+    bool has_worse_fault = health_cause_name(worst) && !health_accepts_jobs(worst->health.state);
+    bool by_memory = !has_worse_fault && is_closed_by_memory(i);
+    enum health_state state = by_memory ? HEALTH_SICK : worst->health.state;
+    const char *cause = by_memory ? "memory" : health_cause_name(worst);
+    if (state == HEALTH_OK)
         return;
     AUTO(text) struct text labels = TEXT_INIT;
     instance_labels(i, &labels);
-    metrics_label(&labels, "state", health_state_name(worst->health.state));
-    if (health_cause_name(worst))
-        metrics_label(&labels, "cause", health_cause_name(worst));
-    if (worst->health.cause == FAULT_XID)
+    metrics_label(&labels, "state", health_state_name(state));
+    if (cause)
+        metrics_label(&labels, "cause", cause);
+    if (!by_memory && worst->health.cause == FAULT_XID)
         metrics_label_u64(&labels, "xid", worst->health.number);
     metrics_row(m, labels.buf, 1);
 }

@@ -23,7 +23,7 @@ static bool find_shortage(const struct sched *s, const struct node_need *n, stru
     const uint64_t has[] = { node->mem_bytes, node->cpu_milli, node->jobs };
     for (int of = 0; of < PARTS; of++) {
         struct shortage p = { .of = (enum resource)of, .has = has[of] };
-        p.used = amount(s, &p, &s->node.held);
+        p.used = amount(s, &p, &s->node.held) + (of == OF_MEMORY ? s->node.unavailable_bytes : 0);
         p.asks = amount(s, &p, n);
         *ret = p;
         if (p.asks && p.used + p.asks > p.has)
@@ -125,6 +125,15 @@ static void add_exceeds_node(const struct sched *s, const struct node_need *n,
                                         .max = memory ? node->mem_bytes : node->cpu_milli });
 }
 
+/* Such a job has no reservation, but starts when the RAM is back. */
+static bool lacks_unavailable_ram(const struct sched *s, const struct node_need *n)
+{
+    struct sched_amount a = node_amount(s, n);
+    const struct sched_node *node = &s->policy.node;
+    bool fits_node = a.mem_bytes <= node->mem_bytes && a.cpu_milli <= node->cpu_milli;
+    return s->node.unavailable_bytes && fits_node;
+}
+
 /* Returns the job whose reservation a start now would delay. */
 static uint64_t in_the_way(const struct sched *s, int64_t limit_us, struct now now)
 {
@@ -170,7 +179,7 @@ bool explain_node(struct sched *s, const struct inventory *inv, const struct ent
     const struct fit_query *q = e->group->query;
     struct node_need least = node_need_min(s, q);
     struct node_need need = place ? node_need_for_placement(s, q, place) : least;
-    if (node_exceeds_capacity(s, &least)) {
+    if (node_exceeds_capacity(s, &least) && !lacks_unavailable_ram(s, &least)) {
         x->why = WHY_NEVER;
         add_exceeds_node(s, &least, x);
         return true;

@@ -52,6 +52,11 @@ static uint64_t remaining(uint64_t whole, uint64_t used)
     return used < whole ? whole - used : 0;
 }
 
+static uint64_t usable_bytes(const struct sched *s)
+{
+    return remaining(s->policy.node.mem_bytes, s->node.unavailable_bytes);
+}
+
 struct node_need node_need_shrink(const struct sched *s, const struct node_need *n,
                                   const struct node_need *used)
 {
@@ -61,7 +66,7 @@ struct node_need node_need_shrink(const struct sched *s, const struct node_need 
         got.cpu_ppm = largest_ppm(s, has->cpu_milli, remaining(has->cpu_milli, used->cpu_milli),
                                   used->cpu_ppm, least.cpu_ppm, n->cpu_ppm);
     if (used->mem_bytes)
-        got.mem_ppm = largest_ppm(s, has->mem_bytes, remaining(has->mem_bytes, used->mem_bytes),
+        got.mem_ppm = largest_ppm(s, has->mem_bytes, remaining(usable_bytes(s), used->mem_bytes),
                                   used->mem_ppm, least.mem_ppm, n->mem_ppm);
     return got;
 }
@@ -127,7 +132,7 @@ static bool fits(const struct sched *s, const struct node_need *n, const struct 
     node_add(&sum, n);
     struct sched_amount a = node_amount(s, &sum);
     return (!needs_cpu(n) || !sum.cpu_milli || a.cpu_milli <= s->policy.node.cpu_milli) &&
-           (!needs_mem(n) || !sum.mem_bytes || a.mem_bytes <= s->policy.node.mem_bytes) &&
+           (!needs_mem(n) || !sum.mem_bytes || a.mem_bytes <= usable_bytes(s)) &&
            (!n->jobs || a.jobs <= s->policy.node.jobs);
 }
 

@@ -42,13 +42,14 @@ struct node_end {
 };
 
 struct node {
-    struct node_need held;     /* by running jobs */
-    struct node_need reserved; /* by jobs with a reservation, and by time windows */
-    uint32_t gpus;             /* in the last inventory seen */
-    uint64_t unified_bytes;    /* its unified_budget_bytes */
-    bool recount;              /* the needs of running jobs are out of date */
-    bool stale;                /* `ends` is out of date */
-    struct node_end *ends;     /* ascending */
+    struct node_need held;      /* by running jobs */
+    struct node_need reserved;  /* by jobs with a reservation, and by time windows */
+    uint32_t gpus;              /* in the last inventory seen */
+    uint64_t unified_bytes;     /* its unified_budget_bytes */
+    uint64_t unavailable_bytes; /* see sched_ram_set_unavailable */
+    bool recount;               /* the needs of running jobs are out of date */
+    bool stale;                 /* `ends` is out of date */
+    struct node_end *ends;      /* ascending */
     size_t end_count, end_alloc;
 };
 

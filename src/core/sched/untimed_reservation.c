@@ -210,6 +210,13 @@ void untimed_reservation_update_backfill(struct sched *s, const struct inventory
         res->short_us = SHORT_MAX_US;
 }
 
+/* Nobody knows when that RAM returns, so nothing is kept idle for such a job. */
+static bool needs_unavailable_ram(const struct sched *s, const struct fit_query *q)
+{
+    struct node_need least = node_need_min(s, q);
+    return s->node.unavailable_bytes && node_exceeds_capacity(s, &least);
+}
+
 bool untimed_reservation_create(struct sched *s, const struct inventory *inv, struct entry *e,
                                 struct now now)
 {
@@ -222,7 +229,8 @@ bool untimed_reservation_create(struct sched *s, const struct inventory *inv, st
     size_t n = place_soonest_gpus(inv, &q->request, &rules, now, gpus, &when);
     /* A known start time gets a timed reservation. */
     n = n ? 0 : choose_gpus(s, inv, e, &rules, now, gpus);
-    if ((n == 0 && !lacks_node(s, inv, e)) || replicas_lock_out(s, inv, q)) {
+    bool waits_for_jobs = n > 0 || lacks_node(s, inv, e);
+    if (!waits_for_jobs || needs_unavailable_ram(s, q) || replicas_lock_out(s, inv, q)) {
         if (res->entry == e)
             untimed_reservation_clear(s);
         return false;

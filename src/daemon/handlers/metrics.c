@@ -17,6 +17,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/leases/leases.h"
+#include "daemon/jobs/stuck.h"
 #include "daemon/offers/offers.h"
 #include "daemon/sharing/arbiters.h"
 #include "core/metrics/dcgm.h"
@@ -128,10 +129,11 @@ static struct metrics_holder holder(void *arg, const struct holder *h)
         return unmanaged(d, h);
     const struct job *j = h->kind == HOLDER_JOB ? jobs_find(d, h->job_id) : NULL;
     const struct lease *lease = NULL;
+    bool may_be_idle = j && j->attempt && !job_is_stuck(j);
     if (j)
         return (struct metrics_holder){ .account = j->account,
                                         .idle_since_boot_us =
-                                            j->attempt ? j->attempt->idle.since_boot_us : 0 };
+                                            may_be_idle ? j->attempt->idle.since_boot_us : 0 };
     for (size_t i = 0; h->kind == HOLDER_LEASE && (lease = leases_next(d, &i));)
         if (lease->id == h->lease_id)
             return (struct metrics_holder){
@@ -263,6 +265,7 @@ void metrics_add_all(struct daemon *d, bool dcgm, struct text *page)
                                .account_count = l.account_count,
                                .jobs = l.jobs,
                                .jobs_count = l.jobs_count,
+                               .stuck_jobs = stuck_count(d),
                                .ended = ended,
                                .estimate_accuracy = jobs_start_estimates(d),
                                .cycles = &d->cycles,

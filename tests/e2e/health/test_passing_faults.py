@@ -9,7 +9,8 @@ import pytest
 
 import harness
 from harness import until
-from host import require
+from host import has, require
+from prometheus_text import scrape
 
 
 def serve(box, gpus, mode="auto", config=""):
@@ -54,6 +55,8 @@ def test_the_next_job_waits_until_the_memory_is_free(box, gpus, asks):
     job = leak_during_a_job(box, 20000, *asks)
     assert divvy.show(job)["state"] == "pending"
     assert health(divvy)["state"] != "ok"
+    if "--slice" in asks or (os.geteuid() == 0 and has("initial PID namespace")):  # every process is listed
+        assert [labels["cause"] for labels, _ in scrape(divvy)["divvy_health_problem"]] == ["memory"]
     box.machine.sim("fault", "gpu0", "none")
     assert divvy.wait(job)["state"] == "completed"
     assert health(divvy)["state"] == "ok"

@@ -9,6 +9,7 @@ import clocks
 import harness
 import services
 from harness import until
+from prometheus_text import scrape, value
 from stuck import unkillable
 
 pytestmark = pytest.mark.root
@@ -67,10 +68,12 @@ def test_it_is_explained_and_its_gpu_returns_with_it(box):
             assert f"process {pid} " in divvy.run(*command, check=False).stdout, command
         assert not divvy.json("health")["cards"][0]["takes_jobs"]
         assert f"job {job} is still ending" in " ".join(divvy.run("doctor", check=False).stdout.split())
+        assert value(scrape(divvy), "divvy_jobs_stuck") == 1
     assert divvy.wait(job)["state"] == "cancelled"
     assert divvy.wait(waiting)["state"] == "completed"
     assert divvy.json("health")["cards"][0]["state"] == "ok"
     assert len(server.alerts()) == 1
+    assert value(scrape(divvy), "divvy_jobs_stuck") == 0
 
 
 def test_a_finished_job_keeps_its_result_and_only_its_slice(box):
@@ -116,11 +119,29 @@ def test_a_reservation_does_not_keep_other_gpus_idle_for_it(box):
     job, pid = server.start("--gpus", "1", "--time", "3h")
     wide = divvy.submit("--gpus", "2", "--time", "1h", "--", "true")
     with unkillable(pid):
-        divvy.run("change", job, "--time", "1s")
+        divvy.run("cancel", job)
         server.until_stuck()
         assert server.completes("--gpus", "1", "--time", "5h")
-    assert divvy.wait(job)["state"] == "timeout"
+    assert divvy.wait(job)["state"] == "cancelled"
     assert divvy.wait(wide)["state"] == "completed"
+
+
+@pytest.mark.slow
+def test_its_ram_is_neither_given_nor_promised_to_another_job(box):
+    server = Server(box, "rtx4090:2", "node: {memory: 4G}\n")
+    divvy = server.divvy
+    job, pid = server.start("--gpus", "1", "--mem", "2G", "--time", "3h")
+    large = divvy.submit("--gpus", "1", "--mem", "3G", "--time", "1h", "--", "true")
+    with unkillable(pid):
+        divvy.run("cancel", job)
+        server.until_stuck()
+        assert server.completes("--gpus", "1", "--mem", "2G", "--time", "5h")
+        divvy.stop()
+        divvy.start()
+        assert server.completes("--gpus", "1", "--time", "5h")
+        assert divvy.show(large)["state"] == "pending"
+        assert "2.0 GiB of 4.0 GiB" in " ".join(divvy.run("why", large).stdout.split())
+    assert divvy.wait(large)["state"] == "completed"
 
 
 @pytest.mark.slow

@@ -53,6 +53,16 @@ void sched_ram_reserve(struct sched *s, uint64_t id, uint64_t bytes, int64_t at_
     on_jobs_changed(s);
 }
 
+bool sched_ram_set_unavailable(struct sched *s, uint64_t bytes)
+{
+    if (bytes == s->node.unavailable_bytes)
+        return false;
+    s->node.unavailable_bytes = bytes;
+    reservation_note_freed(s, NULL, 0);
+    on_jobs_changed(s);
+    return true;
+}
+
 /* ---- the size ---- */
 
 uint64_t sched_ram_with_margin(uint64_t used_bytes)

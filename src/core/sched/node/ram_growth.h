@@ -34,6 +34,12 @@ uint64_t sched_ram_with_margin(uint64_t used_bytes);
 /* Reserves at least `bytes` for the job, and charges for them from `at_us` on. Checks nothing. */
 void sched_ram_reserve(struct sched *s, uint64_t id, uint64_t bytes, int64_t at_us);
 
+/*
+ * Sets the RAM of jobs that have left the scheduler but cannot end. No job starts or is planned in
+ * it. Returns true if the amount has changed.
+ */
+bool sched_ram_set_unavailable(struct sched *s, uint64_t bytes);
+
 /* ---- private to core/sched (need.c) ---- */
 
 struct running_job;
