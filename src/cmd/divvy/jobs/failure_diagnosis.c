@@ -80,15 +80,25 @@ static void add_present_unmanaged(const struct gpu *gpu, const struct job_view *
     }
 }
 
+static bool shares_gpu_with_unmanaged(const struct facts *f, const struct job_view *job)
+{
+    const struct placement_item *held = job->place.items;
+    const struct inventory_gpu *gpu = inventory_gpu_by_uuid(&f->inv, held->gpu_uuid);
+    for (size_t i = 0; gpu && i < gpu->gpu.process_count; i++)
+        if (gpu->gpu.processes[i].ownership == OWNERSHIP_UNMANAGED)
+            return held->kind == ALLOCATION_SHARE;
+    return false;
+}
+
 /* Returns the options of a larger request that this server can run, or NULL. */
-static char *larger_request(const struct facts *f, const struct job_view *job, bool crowded)
+static char *larger_request(const struct facts *f, const struct job_view *job)
 {
     const struct placement_item *held = job->place.items;
     const struct inventory_gpu *gpu = inventory_gpu_by_uuid(&f->inv, held->gpu_uuid);
     if (!gpu || job->place.count > 1)
         return NULL;
     if (held->kind == ALLOCATION_SHARE)
-        return text_dup(crowded || job->request.auto_mem ? "--gpus 1" : "--gpu-mem auto");
+        return text_dup("--gpus 1"); /* as in the job's note */
     double had_gib = (double)gpu->gpu.mem_total_bytes / GIB * held->mem_ppm / PPM;
     unsigned gib = command_larger_request_gib(f, had_gib);
     return gib ? text_fmt("--gpu-mem %uG", gib) : NULL;
@@ -109,8 +119,12 @@ static void explain_memory(struct client *c, const struct facts *f, const struct
     add_past_unmanaged(c, job, x);
     for (size_t i = 0; i < f->inv.gpu_count; i++)
         add_present_unmanaged(&f->inv.gpus[i].gpu, job, x);
-    auto_free char *larger = larger_request(f, job, x->why);
+    auto_free char *larger = larger_request(f, job);
+    bool could_share = !x->why && !job->request.auto_mem && shares_gpu_with_unmanaged(f, job);
     if (larger && (!x->why || job->place.items[0].kind == ALLOCATION_SHARE)) {
+        if (could_share)
+            finding_why(x, "--gpus 1 waits for the other programs on the GPU; to run beside them, "
+                           "give --gpu-mem auto instead.");
         finding_why(x, "Use a smaller batch, or run it again with more memory:");
         finding_next(x, "divvy submit --again %s%s %s", id_prefix(""), id.buf, larger);
     } else if (x->why) {
