@@ -6,11 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/parse/json_writer.h"
 #include "daemon/handlers/history_worker.h"
 #include "daemon/gpus/gpus.h"
 #include "core/job/job_array.h"
 #include "daemon/api/route.h"
 #include "daemon/store/history/job_notes.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/jobs/start_retries.h"
 
 /*
@@ -192,14 +194,27 @@ static bool add_details(struct list *l, struct job_view *v, enum job_visibility 
 }
 
 /* False: the page is full. */
+static bool add_paused(struct list *l, const struct job_view *v, enum job_visibility whom,
+                       uint64_t last)
+{
+    auto_json json_t *j = l->filter->brief ? job_view_to_brief_json(v) : job_view_to_json(v, whom);
+    json_put_bool(j, "paused", true);
+    auto_free char *text = json_write_compact(j);
+    return !text || api_jobs_add_text(l->out, text, last);
+}
+
+/* False: the page is full. */
 static bool add_view(struct list *l, struct job_view *v, uint64_t last)
 {
     enum job_visibility whom;
     job_view_add_params(l->daemon->store, l->filter, &l->params, v);
-    if (add_details(l, v, &whom))
-        return api_jobs_add(l->out, v, whom, last);
-    api_jobs_more(l->out, v->id - 1);
-    return false;
+    if (!add_details(l, v, &whom)) {
+        api_jobs_more(l->out, v->id - 1);
+        return false;
+    }
+    if (job_is_paused(jobs_find(l->daemon, v->id)))
+        return add_paused(l, v, whom, last);
+    return api_jobs_add(l->out, v, whom, last);
 }
 
 /* ---- live jobs ---- */

@@ -216,6 +216,13 @@ static void add_job_place(struct text *t, const struct job_view *v)
     }
 }
 
+static const char *state_word(const struct job_view *v)
+{
+    if (v->state == JOB_PENDING)
+        return v->hold == JOB_HOLD_NONE ? "waiting" : "held";
+    return json_is_true(json_object_get(v->json, "paused")) ? "paused" : job_state_name(v->state);
+}
+
 static void add_job(const struct builder *b, const struct job_view *v)
 {
     struct draft d;
@@ -241,9 +248,7 @@ static void add_job(const struct builder *b, const struct job_view *v)
     if (!job_name_add_params(&d.cells[COLUMN_NAME], v) && v->arguments)
         text_addf(&d.cells[COLUMN_NAME], " %s", v->arguments);
     add_request(&d.cells[COLUMN_REQUEST], &v->request);
-    text_add(&d.cells[COLUMN_STATE], !d.row.waiting ? job_state_name(v->state)
-                                     : d.row.held   ? "held"
-                                                    : "waiting");
+    text_add(&d.cells[COLUMN_STATE], state_word(v));
     add_job_place(&d.cells[COLUMN_WHERE], v);
     add_usage(b, &d);
     add_row(b, &d);
