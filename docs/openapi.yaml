@@ -2641,7 +2641,7 @@ components:
             id: {type: integer}
             state: {type: string, description: As the state of a job}
         runs: {type: integer, description: "How often the job and its reruns have started. Present if it has a rerun or a second attempt; in lists, only once it has ended"}
-        paused: {type: boolean, description: "Present and true from a SIGSTOP to the next SIGCONT. Not in lists"}
+        paused: {type: boolean, description: "Present and true from a SIGSTOP to the next SIGCONT"}
         retried: {type: integer, description: How many of those retries it has used. Absent if none}
         no_shim: {type: boolean, description: The job runs without the CUDA shim}
         try_shim: {type: boolean, description: The job runs with the CUDA shim even if the site has it off}
@@ -3237,6 +3237,7 @@ components:
         cards: {type: integer}
         cards_queue: {type: integer, description: GPUs in pool `queue`}
         cards_trouble: {type: integer, description: GPUs that are unhealthy or quarantined}
+        own_variables: {type: boolean, description: "True: a change accepts `environment.shell`. Absent up to 0.6.0"}
         first_job_id: {type: integer, description: "The key of divvy.yaml, or 1"}
         next_job_id: {type: integer, description: The ID that the next job will get}
         gpus_ignored: {type: integer, description: GPUs that divvy.yaml ignores}

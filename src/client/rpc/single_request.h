@@ -25,6 +25,9 @@ bool client_has_backend(const struct client *c);
  */
 void client_set_fail_fast(struct client *c, bool fail_fast);
 
+/* False for a divvyd of a release up to 0.6 (core/job/own_variables.h). It takes a request. */
+bool client_knows_own_variables(struct client *c);
+
 /*
  * Sends `body` (borrowed; may be NULL) and waits at most timeout_ms for the response. For an HTTP
  * status below 300, returns 0 with the JSON in `ret` (may be NULL). Otherwise returns divvyd's

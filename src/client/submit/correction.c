@@ -10,6 +10,7 @@
 #include "base/macros.h"
 #include "base/strv.h"
 #include "client/render/table.h"
+#include "client/rpc/single_request.h"
 #include "client/submit/command_check.h"
 #include "client/submit/command_check_policy.h"
 #include "client/submit/job_spec.h"
@@ -195,6 +196,11 @@ int correction_put_command(const struct session *s, struct client *c, const stru
         return err_set(e, -EINVAL,
                        "the command and environment of a job with --snapshot cannot be changed; "
                        "submit a new job with --freeze");
+    bool adds_shell = json_object_get(json_object_get(change, "environment"), "shell");
+    if (adds_shell && !client_knows_own_variables(c))
+        return err_set(e, -EINVAL,
+                       "the running divvyd is too old to add variables with --env all; restart the "
+                       "queue, or replace the job's whole environment with --env none,all");
     if (!command)
         return json_object_get(change, "environment") ? check_job(s, c, v, change, e) : 0;
     AUTO(job_spec) struct job_spec job = { .name = NULL };

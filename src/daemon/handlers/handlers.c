@@ -195,6 +195,7 @@ static int show_status(struct daemon *d, struct route_call *c, struct err *e)
     uint64_t next_job_id = 0;
     handlers_view_status(d, c->who, &v);
     json_t *j = daemon_view_to_json(&v);
+    json_put_bool(j, "own_variables", true);
     json_put_u64(j, "first_job_id", d->config.first_job_id ? d->config.first_job_id : 1);
     if (submit_next_job_id(d, &next_job_id, NULL) == 0)
         json_put_u64(j, "next_job_id", next_job_id);
