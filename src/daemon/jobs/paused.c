@@ -13,6 +13,8 @@
 
 void job_record_pause(const struct job *j, int dir, int signal)
 {
+    if (signal == SIGSTOP || signal == SIGCONT)
+        api_job_changed(j->daemon->api, j->id);
     if (signal == SIGCONT)
         (void)unlinkat(dir, PAUSED_FILE, 0); /* it may be absent */
     if (signal != SIGSTOP)
