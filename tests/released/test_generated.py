@@ -191,8 +191,9 @@ def keys(node, path=""):
 @pytest.mark.parametrize("generate", [generated.setup, generated.setup_share, generated.layouts, generated.service, generated.ide])
 def test_new_files_keep_the_released_keys(box, generate):
     """Scripts and servers with an older release read them."""
+    left_to_the_administrator = {".oom_rerun"}  # it starts a program twice; every release has a default for it
     texts = {name: text for name, text in generate(box).items() if not name.startswith("ssh")}
     assert texts
     for name, text in texts.items():
         for path in set(HERE.glob(f"*/generated/{name}")) - {HERE / "5fc1ebdd/generated" / name}:  # 0.3.0 renamed keys
-            assert keys(yaml.safe_load(path.read_text())) - keys(yaml.safe_load(text)) == set(), path
+            assert keys(yaml.safe_load(path.read_text())) - keys(yaml.safe_load(text)) <= left_to_the_administrator, path
