@@ -50,7 +50,8 @@ def _reply(opcode: int, body: bytes) -> tuple[int, bytes]:
 
 
 @contextlib.contextmanager
-def _served(path: pathlib.Path, kind: int, answers: Callable[[int], bool]) -> Iterator[None]:
+def _served(path: pathlib.Path, kind: int, answers: Callable[[int, int], bool]) -> Iterator[None]:
+    """`answers` gets the opcode and the process ID of each request."""
     done = threading.Event()
 
     def serve(device: int) -> None:
@@ -59,8 +60,8 @@ def _served(path: pathlib.Path, kind: int, answers: Callable[[int], bool]) -> It
                 continue
             with contextlib.suppress(FileNotFoundError):  # the caller was killed
                 request = os.read(device, 1 << 20)
-                opcode, unique = struct.unpack_from("=IQ", request, 4)
-                if answers(opcode):
+                opcode, unique, _node, _uid, _gid, pid = struct.unpack_from("=IQQIII", request, 4)
+                if answers(opcode, pid):
                     error, body = _reply(opcode, request[REQUEST_HEADER_BYTES:])
                     os.write(device, struct.pack("IiQ", 16 + len(body), -error, unique) + body)
 
@@ -77,9 +78,21 @@ def _served(path: pathlib.Path, kind: int, answers: Callable[[int], bool]) -> It
 def over_quota(file: pathlib.Path) -> contextlib.AbstractContextManager[None]:
     """Writes to the file succeed, but it stays empty, and closing it fails."""
     file.touch()
-    return _served(file, stat.S_IFREG, lambda opcode: opcode not in (FORGET, INTERRUPT))
+    return _served(file, stat.S_IFREG, lambda opcode, pid: opcode not in (FORGET, INTERRUPT))
 
 
 def hung_beyond_sigkill(directory: pathlib.Path) -> contextlib.AbstractContextManager[None]:
     """The server reads each request and never replies, so not even SIGKILL ends an access."""
-    return _served(directory, stat.S_IFDIR, lambda opcode: opcode == INIT)
+    return _served(directory, stat.S_IFDIR, lambda opcode, pid: opcode == INIT)
+
+
+def watched(file: pathlib.Path, on_stat: Callable[[int], None]) -> contextlib.AbstractContextManager[None]:
+    """on_stat gets the ID of each process that asks the server for the file's attributes."""
+
+    def answers(opcode: int, pid: int) -> bool:
+        if opcode == GETATTR:
+            on_stat(pid)
+        return opcode not in (FORGET, INTERRUPT)
+
+    file.touch()
+    return _served(file, stat.S_IFREG, answers)
