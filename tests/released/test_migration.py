@@ -77,12 +77,15 @@ def test_a_kill_at_any_point_leaves_a_whole_database(box, lib):
     assert has_its_jobs(box.divvy)
 
 
-@pytest.mark.parametrize("reason, stays", [
-    ("#7: a process of it could not be killed for 60 seconds", False),
-    ("#7 is gone, and gpu0 has 1.1 GiB in use by no process; a GPU reset frees it", False),
-    ("gpu0 is not as it was: cannot turn MIG off for gpu0", False),
-    ("#7: the epilog ended with 4", True),
-])
+@pytest.mark.parametrize(
+    "reason, stays",
+    [
+        ("#7: a process of it could not be killed for 60 seconds", False),
+        ("#7 is gone, and gpu0 has 1.1 GiB in use by no process; a GPU reset frees it", False),
+        ("gpu0 is not as it was: cannot turn MIG off for gpu0", False),
+        ("#7: the epilog ended with 4", True),
+    ],
+)
 def test_a_quarantine_whose_cause_has_passed_ends(box, lib, reason, stays):
     with contextlib.closing(sqlite3.connect(lib / "divvy.db")) as db, db:
         db.execute("UPDATE cards SET quarantine = ? WHERE ordinal = 0", [reason])
