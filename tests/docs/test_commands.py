@@ -107,6 +107,7 @@ INLINE = {
     "sudo divvy verify --all": "the same",
     "divvy web": "runs until it is interrupted; tests/e2e/web runs it",
     "sudo /usr/libexec/divvy/divvy-notify": "needs the package; tests/e2e/health/test_notify.py runs it",
+    "sudo sss_cache": "needs sssd and a directory",
     "journalctl -u": "needs systemd",
     "sudo journalctl -u": "the same",
     "ssh ": "needs another computer",

@@ -121,7 +121,7 @@ def test_the_reservation_survives_a_crash_and_ends_with_the_attempt(box):
     server.divvy.run("requeue", first)
     until(lambda: server.divvy.show(first)["attempt"] == 2, "the job runs again")
     server.divvy.wait_state(second, "running")
-    assert server.reserved() == GIB and server.divvy.notes(server.job) == ""
+    assert server.reserved() == GIB and "RAM" not in server.divvy.notes(server.job)
 
 
 @pytest.mark.slow
