@@ -475,8 +475,10 @@ static int put_access(struct wanted *w, const char *dir, uint32_t minor, struct 
     auto_free char *path = text_fmt("%s/access", dir);
     w->caps[minor] = true;
     int rc = make_dirs(w->root, dir, e);
-    if (rc < 0 || faccessat(w->root, path, F_OK, 0) == 0)
+    struct stat st;
+    if (rc < 0 || (fstatat(w->root, path, &st, 0) == 0 && st.st_size > 0 && (st.st_mode & S_IROTH)))
         return rc;
+    (void)unlinkat(w->root, path, 0); /* a process that was killed may have left it unfinished */
     return put_capability(w->root, path, minor, e);
 }
 
