@@ -2771,7 +2771,7 @@ components:
             required: [text]
             properties:
               text: {type: string, description: "A sentence for people, which may be reworded in any release"}
-              topic: {type: string, description: A later note on the same topic replaces this one}
+              topic: {type: string, description: "A later note on the same topic replaces this one. `log_error` and `host_crash` say that the job's files may be incomplete."}
               unused_params: {type: array, items: {type: string}, description: "With the topic `command`: those of the command that the task ran"}
               detail: {type: boolean, description: "Present and true if `divvy wait` does not print it"}
     ManyTasks:
