@@ -129,8 +129,10 @@ static char *correct_unit_weight(const char *weights, const char *entry)
     const char *name_end = entry + strlen("gres/unit");
     char *rest = NULL;
     double old = strtod(strchr(entry, '=') + 1, &rest);
-    bool too_low = old < LEAST_PRICE && (old > 0 || slurm_policy_gpu_weight(weights) > 0);
-    if (!too_low && *name_end == ':')
+    bool is_meant_to_cost = old > 0 || slurm_policy_gpu_weight(weights) > 0;
+    bool too_low = is_meant_to_cost && old < LEAST_PRICE;
+    bool bills_padding = *name_end != ':';
+    if (!too_low && !bills_padding)
         return NULL;
     char *corrected = text_fmt("%.*s:mem=%g%s", (int)(name_end - weights), weights,
                                too_low ? LEAST_PRICE : old, rest);
@@ -163,7 +165,8 @@ uint32_t slurm_policy_weight_factor(const char *weights, const struct slurm_site
     AUTO(slurm_counts) struct slurm_counts counts = { .all_requests = site->all_requests };
     slurm_count_gres(&site->inv, &counts);
     double price = unit_price(weights, site, types);
-    if (price <= 0 || price >= LEAST_PRICE || !counts.gpu_units)
+    bool rounds_to_nothing = price > 0 && price < LEAST_PRICE;
+    if (!rounds_to_nothing || !counts.gpu_units)
         return 1;
     uint32_t factor = counts.gpu_units;
     while (price * factor < LEAST_PRICE && factor < FACTOR_MAX)
@@ -179,7 +182,8 @@ char *slurm_policy_multiply_weights(const char *weights, uint32_t factor,
     auto_free char *copy = text_dup(weights);
     for (char *rest = copy, *entry; (entry = strsep(&rest, ","));) {
         char *value = strchr(entry, '='), *suffix = NULL;
-        if (!value || strcasestr(entry, "gres/unit") || strcasestr(entry, SURPLUS_WEIGHT))
+        bool is_for_slices = strcasestr(entry, "gres/unit") || strcasestr(entry, SURPLUS_WEIGHT);
+        if (!value || is_for_slices)
             continue;
         double weight = strtod(value + 1, &suffix);
         text_addf(&t, "%.*s=%g%s,", (int)(value - entry), entry, weight * factor, suffix);
@@ -192,9 +196,11 @@ bool slurm_policy_bill_is_gpu_count(const char *weights, uint32_t gpu_units)
 {
     double unit = weight_after(weights, UNIT_WEIGHT);
     bool is_whole_number = fabs(unit - round(unit)) < DBL_EPSILON;
-    return slurm_policy_bills_only_gpus(weights) && !strcasestr(weights, TYPED_GPU) &&
-           is_whole_number &&
-           fabs(weight_after(weights, "gres/gpu=") - unit * gpu_units) < DBL_EPSILON;
+    bool has_one_gpu_price = !strcasestr(weights, TYPED_GPU);
+    bool gpu_costs_its_units =
+        fabs(weight_after(weights, "gres/gpu=") - unit * gpu_units) < DBL_EPSILON;
+    bool is_proportional = has_one_gpu_price && is_whole_number && gpu_costs_its_units;
+    return is_proportional && slurm_policy_bills_only_gpus(weights);
 }
 
 bool slurm_policy_can_deduct_surplus(const struct slurm_lines *conf)
@@ -236,7 +242,9 @@ bool slurm_policy_bills_only_gpus(const char *weights)
     auto_free char *copy = text_dup(weights);
     for (char *rest = copy, *entry; (entry = strsep(&rest, ","));) {
         bool gpu = strcasestr(entry, "gres/gpu") || strcasestr(entry, "gres/unit");
-        if (gpu ? weight_after(entry, "=") < 1 : weight_after(entry, "=") > 0)
+        double weight = weight_after(entry, "=");
+        bool gpu_is_too_cheap = gpu && weight < LEAST_PRICE, bills_other = !gpu && weight > 0;
+        if (gpu_is_too_cheap || bills_other)
             return false;
     }
     return strcasestr(weights, "gres/unit");
@@ -274,7 +282,8 @@ static struct gpu_defaults defaults_of(const struct slurm_line *line, struct gpu
 
 static void add_defaults(struct text *t, const char *partition, struct gpu_defaults d)
 {
-    if ((!d.mem_mib && !d.cpus) || strpbrk(partition, "'\\"))
+    bool has_default = d.mem_mib || d.cpus, needs_escape = strpbrk(partition, "'\\");
+    if (!has_default || needs_escape)
         return;
     text_addf(t, " ['%s'] = {", partition);
     if (d.mem_mib)

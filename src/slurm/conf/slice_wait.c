@@ -52,11 +52,12 @@ static bool enters_reservation(const struct slurm_waiting_job *job, const char *
     slurm_lines_parse("", reservations, &all);
     for (const struct slurm_line *line = all.lines; line < all.lines + all.count; line++) {
         const char *start = slurm_value(line, "StartTime"), *nodes = slurm_value(line, "Nodes");
-        if (!start || !nodes || text_same(slurm_value(line, "ReservationName"), job->reservation))
+        bool is_own = text_same(slurm_value(line, "ReservationName"), job->reservation);
+        if (!start || !nodes || is_own)
             continue;
         int64_t start_s = strtoll(start, NULL, 10);
-        if (start_s >= job->end_s && start_s < end_s &&
-            slurm_hostlist_for_each(job->nodes, is_in_list, (void *)nodes))
+        bool starts_in_extension = start_s >= job->end_s && start_s < end_s;
+        if (starts_in_extension && slurm_hostlist_for_each(job->nodes, is_in_list, (void *)nodes))
             return true;
     }
     return false;
@@ -69,11 +70,12 @@ enum slurm_wait_action slurm_wait_decide(const struct slurm_waiting_job *job,
     int64_t end_s = job->start_s + new_minutes * MINUTE_S;
     /* On any other node, the wait does not keep the script from starting. */
     bool unstarted = job->restartable && strcasecmp(job->batch_host, node) == 0;
-    if (!job->runs || !job->end_s || end_s <= job->end_s)
+    bool needs_more_time = job->end_s && end_s > job->end_s;
+    if (!job->runs || !needs_more_time)
         return SLURM_WAIT_KEEP;
     if (enters_reservation(job, reservations, end_s))
         return unstarted ? SLURM_WAIT_REQUEUE_FOR_RESERVATION : SLURM_WAIT_KEEP;
-    bool waited_its_limit = new_minutes > 2 * own_minutes;
-    return unstarted && waited_its_limit && !job->restarts ? SLURM_WAIT_REQUEUE_FOR_LIMIT
-                                                           : SLURM_WAIT_EXTEND;
+    bool waited_its_limit = new_minutes - own_minutes > own_minutes;
+    bool may_lose_place = unstarted && !job->restarts;
+    return waited_its_limit && may_lose_place ? SLURM_WAIT_REQUEUE_FOR_LIMIT : SLURM_WAIT_EXTEND;
 }

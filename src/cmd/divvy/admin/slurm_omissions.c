@@ -19,7 +19,14 @@ static bool has_hard_limit(int limit)
 
 void slurm_omissions_add(struct text *t, const struct divvyd_config *c)
 {
-    bool counts_node = c->node.cpus != COUNT_AUTO || c->node.memory != COUNT_AUTO;
+    bool limits_node = c->node.cpus != COUNT_AUTO || c->node.memory != COUNT_AUTO ||
+                       c->node.jobs_count == COUNT_EXPLICIT;
+    bool uses_free_ram = c->soft_defaults || !has_hard_limit(c->task_limits.memory);
+    bool uses_idle_cpus = !has_hard_limit(c->task_limits.cpu);
+    bool has_soft_default_time = c->soft_defaults && c->default_time_us;
+    bool limits_long_jobs = c->long_jobs.per_user_ppm || c->long_jobs.spare_gpus;
+    bool has_hooks = c->prolog || c->epilog || c->event_hook;
+    bool preempts_for_share = c->preempt_las || c->preempt_shares;
     const struct {
         bool applies;
         const char *what;
@@ -30,15 +37,14 @@ void slurm_omissions_add(struct text *t, const struct divvyd_config *c)
         { true, "services and bookings, except on GPUs that stay in pool queue" },
         { true, "a default of CPUs and RAM for each server; all get that of the smallest" },
         { true, "the weights of order; Slurm orders by QOS, fair-share and age" },
-        { c->soft_defaults || !has_hard_limit(c->task_limits.memory),
-          "the use of free RAM; a job without --mem is killed above its default" },
+        { uses_free_ram, "the use of free RAM; a job without --mem is killed above its default" },
         { c->soft_defaults, "the growth of a GPU share beyond its --gpu-mem" },
-        { c->soft_defaults && c->default_time_us,
+        { has_soft_default_time,
           "the soft default time; a job without --time counts as running for its whole limit" },
-        { !has_hard_limit(c->task_limits.cpu), "the use of idle CPUs; a job gets only its own" },
+        { uses_idle_cpus, "the use of idle CPUs; a job gets only its own" },
         { c->task_limits.pids != TASK_LIMIT_NONE, "the limit on a job's processes" },
         { c->idle.after_us, "idle, the policy for jobs that do not use their GPUs" },
-        { c->long_jobs.per_user_ppm || c->long_jobs.spare_gpus, "long_jobs" },
+        { limits_long_jobs, "long_jobs" },
         { c->keep.part_ppm, "keep, the GPUs for short jobs" },
         { c->gpu_mem == CONFIG_GPU_MEM_GROW, "gpu_mem: grow; a job gets the smallest slice" },
         { c->shortest_first, "shortest_first" },
@@ -46,10 +52,9 @@ void slurm_omissions_add(struct text *t, const struct divvyd_config *c)
         { c->oom_rerun, "oom_rerun" },
         { c->confine_containers, "confine_containers" },
         { c->default_gpu, "the default GPU type" },
-        { c->prolog || c->epilog || c->event_hook, "prolog, epilog and event_hook, for jobs" },
-        { c->preempt_las || c->preempt_shares, "preemption for fair-share" },
-        { counts_node || c->node.jobs_count == COUNT_EXPLICIT,
-          "node; Slurm uses all CPUs and RAM" },
+        { has_hooks, "prolog, epilog and event_hook, for jobs" },
+        { preempts_for_share, "preemption for fair-share" },
+        { limits_node, "node; Slurm uses all CPUs and RAM" },
         { c->pam, "pam" },
         { !c->setuid, "the ban on setuid programs in jobs" },
         { c->operators, "the rights of operators over jobs; use sacctmgr's AdminLevel" },
