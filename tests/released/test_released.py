@@ -26,6 +26,7 @@ import behaviour  # noqa: E402  (needs yaml)
 import surface  # noqa: E402  (needs yaml)
 
 RELEASES = [HERE / name for name in ("64b4e49", "25951cfe", "5fc1ebdd", "baa5cb93", "a5f721b2", "20566477", "59fe8d46")]
+OLDEST, *BETWEEN, LATEST = RELEASES
 SURFACE = json.loads((RELEASES[0] / "surface.json").read_text())
 RELEASED_API = (RELEASES[0] / "openapi.yaml").read_text()
 API = (harness.SOURCE / "docs/openapi.yaml").read_text()
@@ -49,7 +50,8 @@ def expected(release, part):
     return values
 
 
-@pytest.fixture(params=RELEASES, ids=lambda path: path.name)
+@pytest.fixture(params=[OLDEST, *(pytest.param(path, marks=pytest.mark.slow) for path in BETWEEN), LATEST],
+                ids=lambda path: path.name)
 def release(request):
     return request.param
 

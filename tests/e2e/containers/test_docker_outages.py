@@ -73,6 +73,7 @@ def make_lab(box):
         yield lambda *options, squashed=False: Lab(box, stack.enter_context(DockerStandIn(box, *options)), squashed)
 
 
+@pytest.mark.slow
 def test_container_jobs_wait_while_docker_is_down(make_lab):
     lab = make_lab()
     assert "Docker is not running" not in lab.said("doctor")
@@ -101,6 +102,7 @@ def test_a_job_that_docker_ends_is_not_completed(make_lab, options, outage):
     assert not lab.divvy.show(successor)["attempt"]
 
 
+@pytest.mark.slow
 def test_it_runs_again_with_requeue_on_fault(make_lab):
     lab = make_lab()
     job = lab.train("--requeue-on-fault")
@@ -109,6 +111,7 @@ def test_it_runs_again_with_requeue_on_fault(make_lab):
     assert (ended["state"], ended["attempt"]) == ("completed", 2)
 
 
+@pytest.mark.slow
 def test_the_same_holds_for_a_jobs_own_container(make_lab):
     lab = make_lab()
     job = lab.train_in_own_container()
@@ -117,6 +120,7 @@ def test_the_same_holds_for_a_jobs_own_container(make_lab):
     assert CAUSE in lab.said("why", job)
 
 
+@pytest.mark.slow
 def test_the_same_holds_for_a_script_that_waits_by_following_the_log(make_lab):
     lab = make_lab()
     job = lab.submit("--", "docker", "logs", "--follow", "trainer")
@@ -125,6 +129,7 @@ def test_the_same_holds_for_a_script_that_waits_by_following_the_log(make_lab):
     assert lab.divvy.wait(job)["state"] == "lost"
 
 
+@pytest.mark.slow
 def test_a_restart_after_the_jobs_container_has_finished_changes_nothing(make_lab):
     lab = make_lab()
     job = lab.train_in_own_container("sleep 1 && touch rest && while [ -e go ]; do sleep 0.1; done")
@@ -136,6 +141,7 @@ def test_a_restart_after_the_jobs_container_has_finished_changes_nothing(make_la
     assert CAUSE not in lab.said("show", job)
 
 
+@pytest.mark.slow
 def test_a_job_runs_below_a_home_that_is_closed_to_root(make_lab):
     lab = make_lab(squashed=True)
     project = lab.home / "my project"

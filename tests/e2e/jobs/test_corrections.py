@@ -131,6 +131,7 @@ def test_a_new_snapshot_replaces_that_of_each_latest_run(divvy, box):
     "again, expected",
     [(["1_1"], ["new 1"]), (["1_[0-1]"], ["old 0", "new 1"]), (["1", "--failed"], ["old 0", "new 1"])],
 )
+@pytest.mark.slow
 def test_a_rerun_keeps_an_earlier_correction(divvy, box, again, expected):
     ended(divvy, "--env", "V=old", "--param", "n=0,1", "--", "sh", "-c", "echo $V $0 >>log; false", "{n}")
     ended(divvy, "--again", "1_1", "--env", "V=new")
@@ -162,6 +163,7 @@ def test_retry_repeats_only_the_failures_of_a_sweep(divvy, box):
 
 
 @pytest.mark.parametrize("held, by_id", [(False, False), (True, False), (True, True)])
+@pytest.mark.slow
 def test_show_calls_a_job_paused_until_resume_continues_it(divvy, box, held, by_id):
     job = divvy.submit("--", "sh", "-c", "echo $$ >new; mv new pid; until [ -e go ]; do sleep 0.1; done")
     divvy.wait_state(job, "running")

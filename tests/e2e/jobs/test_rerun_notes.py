@@ -31,6 +31,7 @@ def test_env_all_names_a_variable_that_was_unset_since(divvy, box):
         ([], False),
     ],
 )
+@pytest.mark.slow
 def test_the_note_says_whether_the_first_log_remains(divvy, box, options, is_lost):
     job = divvy.submit(*options, "--", "sh", "-c", "echo run $DIVVY_JOB_ID; false")
     divvy.wait(job)
@@ -54,6 +55,7 @@ def test_a_correction_says_that_restored_jobs_keep_their_environment(divvy, box,
 
 
 @pytest.mark.parametrize("scope", [[], ["--sweep"]])
+@pytest.mark.slow
 def test_a_rerun_names_old_code_that_only_some_tasks_keep(divvy, project, scope):
     def again(*words):
         said = divvy.run("submit", "--wait", "--again", *words, cwd=project.path, check=False).stderr

@@ -52,6 +52,7 @@ class Server:
         return self.divvy.wait(self.divvy.submit(*options, "--", "true"))["state"] == "completed"
 
 
+@pytest.mark.slow
 def test_it_is_explained_and_its_gpu_returns_with_it(box):
     server = Server(box, "rtx4090")
     divvy = server.divvy

@@ -197,6 +197,7 @@ def test_the_report_covers_the_whole_sweep_after_a_restart_and_after_a_later_rer
 
 
 @pytest.mark.parametrize("held, left", [(["--sweep", "1"], [2, 3]), (["1_2"], [3])])
+@pytest.mark.slow
 def test_a_rerun_does_not_undo_the_owners_hold(divvy, held, left):
     divvy.submit("--array", "0-2%1", "--max-failures", 1, "--", "printenv", "FIXED")
     divvy.wait(1)

@@ -47,6 +47,7 @@ def draw_orders(model, gpus):
 @pytest.mark.parametrize("reservations", [1, 3])
 @pytest.mark.parametrize("gpus", [1, 2])
 @pytest.mark.parametrize("model", MODELS)
+@pytest.mark.slow
 def test_a_replay_starts_every_order_together(tmp_path, model, gpus, reservations):
     """The jobs arrive one by one behind jobs for whole GPUs."""
     orders = list(draw_orders(model, gpus))

@@ -253,6 +253,7 @@ def ask_to_book(site, *words):
 
 
 @pytest.mark.root
+@pytest.mark.slow
 def test_a_users_booking_waits_for_the_limit_of_a_job_that_already_runs(box):
     site = Site(box, config=USERS_MAY_BOOK)
     training = site.start(*GPU, *BUSY)

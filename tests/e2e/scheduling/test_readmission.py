@@ -71,6 +71,7 @@ class Site:
 
 
 @pytest.mark.smoke
+@pytest.mark.slow
 def test_a_new_group_quota_holds_the_sweep_that_prompted_it(box):
     site = Site(box, 4)
     divvy = site.divvy

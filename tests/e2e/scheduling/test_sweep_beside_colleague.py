@@ -45,6 +45,7 @@ def end_task(divvy):
     look(divvy)
 
 
+@pytest.mark.slow
 def test_a_wide_job_keeps_its_place_under_a_group_quota(box):
     account = f'accounts: {{vision: {{users: ["{HEAVY}", "{LIGHT}"], limits: {{compute: 4}}}}}}\n'
     divvy = start(box, "rtx4090:8", account)

@@ -41,6 +41,7 @@ def occupy_gpu1(divvy: harness.Divvy) -> int:
     return job
 
 
+@pytest.mark.slow
 def test_one_fault_leaves_a_replica_serving_and_the_repaired_gpu_is_used_again(box):
     chat = start(box, BOTH_GPUS).apply(replicas=2, spread="gpus", slice="1g.10gb")
     (survivor,) = [replica for replica in wait_on(chat, [0, 1]) if replica["placement"][0]["gpu"] == 1]
