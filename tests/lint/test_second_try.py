@@ -89,7 +89,7 @@ def test_busy_and_untidy(tidy):
 
 
 def test_a_story_that_fails_twice_has_failed(check):
-    status, said = check("py_tests stories none tests/test_wrong.py", test_wrong='''
+    status, said = check("py_parallel stories none tests/test_wrong.py", test_wrong='''
 def test_wrong():
     in_time(1 == 2)
 
@@ -146,9 +146,8 @@ def test_skip(reason):
     assert "this skip: Divvy has no isolation\n" in said and "this skip: absent is not here\n" in said
 
 
-@pytest.mark.parametrize("runner", ["py_tests", "py_parallel"])
-def test_a_run_that_was_broken_off_has_failed(check, runner):
-    status, said = check(f"{runner} stories none tests/test_end.py", test_end='''
+def test_a_run_that_was_broken_off_has_failed(check):
+    status, said = check("py_parallel stories none tests/test_end.py", test_end='''
 def test_first():
     pass
 
@@ -209,7 +208,7 @@ def test_a_run_gives_three_a_second_try(check):
 def test_busy(n):
     in_time(not first(f"{}{{n}}"))
 '''
-    two_stages = "py_tests one none tests/test_one.py; py_tests two none tests/test_two.py"
+    two_stages = "py_parallel one none tests/test_one.py; py_parallel two none tests/test_two.py"
     status, said = check(two_stages, test_one=busy.format(2, "one"), test_two=busy.format(2, "two"))
     assert (status, last(said)) == (1, "2 passed, 2 failed, 0 skipped")
     assert "2 tests timed out, but only 1 may be retried" in said
