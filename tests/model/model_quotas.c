@@ -5,7 +5,7 @@
  * 2. The first job in line starts once the jobs that ran when it became first have reached their
  *    time limits. Where GPUs are scarce, it also waits for the jobs that had a reservation then, and
  *    for those that got GPUs while a limit kept it from reserving any.
- * 3. Its limits have room by the time that it is told.
+ * 3. Its limits have room by the time that its explanation gives.
  * 4. In the end, only jobs that are larger than a limit still wait.
  *
  * The oracle counts usage from its own list of jobs. It computes the line itself where the order is

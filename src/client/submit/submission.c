@@ -413,8 +413,10 @@ static int make_spec(const struct session *session, const struct submission *s, 
                      strcmp(subcommand_message_prefix, "sbatch") == 0 ? "in a script, #DIVVY "
                                                                       : "");
     const char *named = options.values[OPT_ENV].value;
-    if (named && !s->quiet && !strcasestr(named, "none") && !ret->srun_tasks &&
-        !ret->container.image && getenv("PATH") && !environment_find(ret->env, "PATH"))
+    bool names_variables = named && !strcasestr(named, "none");
+    bool has_own_path = ret->srun_tasks || ret->container.image;
+    bool loses_path = getenv("PATH") && !environment_find(ret->env, "PATH");
+    if (names_variables && loses_path && !has_own_path && !s->quiet)
         advice_print("with --env NAME, the job gets none of your other variables, not even "
                      "PATH; add --env all to keep them, or --env none if that is intended");
     if (left_out && !s->quiet)

@@ -28,7 +28,8 @@ static struct replica *most_crowded(const struct service *s)
     uint32_t most = 0;
     for (struct replica *r = s->state.replicas; r < s->state.replicas + s->state.count; r++) {
         uint32_t mates = serves_on_gpu(s, r) ? replica_gpu_mates(&s->state, r) : 0;
-        if (mates > most || (found && mates == most && r->serial > found->serial)) {
+        bool wins_tie = found && mates == most && r->serial > found->serial;
+        if (mates > most || wins_tie) {
             most = mates;
             found = r;
         }

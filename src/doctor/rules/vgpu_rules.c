@@ -72,8 +72,9 @@ static void unbound(const struct facts *f, struct findings *ret)
         return;
     for (const struct pci_device *d = f->devices; d < f->devices + f->device_count; d++) {
         bool stub = text_same(d->driver, "pci-pf-stub");
-        if (d->pci_class >> 8 != PCI_DISPLAY_CONTROLLER || (d->driver[0] && !stub) ||
-            pci_address_in(f->bound, d->bus_id) || facts_is_switching(f, d->bus_id))
+        bool is_gpu = d->pci_class >> 8 == PCI_DISPLAY_CONTROLLER;
+        bool is_bound = (d->driver[0] && !stub) || pci_address_in(f->bound, d->bus_id);
+        if (!is_gpu || is_bound || facts_is_switching(f, d->bus_id))
             continue;
         struct finding *x =
             finding_add(ret, "the GPU at %s is not bound to the nvidia driver", d->bus_id);

@@ -39,11 +39,12 @@ static const struct entry *keep_larger_first(struct sched *s, const struct inven
                                              const struct entry *best, struct now now)
 {
     const struct entry *old = entries_get(&s->entries, s->all_long_jobs.counter.first_job);
-    bool keeps = best && old && old->state == ENTRY_PENDING && old->group->query->long_job &&
-                 long_jobs_size_ppm(old->group->query) >
-                     MAX_OF(long_jobs_size_ppm(best->group->query), PPM) &&
-                 job_group_compare(best->group, old->group) >= 0 && may_be_first(s, inv, old, now);
-    return keeps ? old : best;
+    if (!best || !old || old->state != ENTRY_PENDING || !old->group->query->long_job)
+        return best;
+    bool is_larger =
+        long_jobs_size_ppm(old->group->query) > MAX_OF(long_jobs_size_ppm(best->group->query), PPM);
+    bool is_outranked = job_group_compare(best->group, old->group) < 0;
+    return is_larger && !is_outranked && may_be_first(s, inv, old, now) ? old : best;
 }
 
 bool long_jobs_choose_first(struct sched *s, const struct inventory *inv, struct now now)
