@@ -1,5 +1,7 @@
 """The files for a move from Divvy's queue to a cluster. tests/slurm/test_install.py installs them."""
 
+import re
+
 import harness
 
 SSH = """#!/bin/bash
@@ -33,6 +35,15 @@ def test_the_files_keep_the_limits_and_name_what_is_lost(box):
     assert "not carried over: the use of free RAM" in notes and "not carried over: oom_rerun" in notes
     assert "Gres=gpu:a100:1," in conf and ",unit:mem:8," in conf
     assert [card["pool"] for card in divvy.json("gpus")["cards"]] == ["queue"] * 2
+
+    quotas = (
+        "user_limits: {compute: 1}\n"
+        "accounts: {a: {users: [ann]}, b: {users: [ann, ben], user_limits: {max_time: 1h}}}\n"
+        "qos: {big: {limits: {compute: 2}}, day: {limits: {max_time: 1d}}, short: {limits: {max_time: 5m}}}\n"
+    )
+    notes = generate("quotas", quotas)[1]
+    assert re.findall(r"(quotas|max_time) of [^:]* the QOS (\w+)", notes) == [("quotas", "big"), ("max_time", "day")]
+    assert re.findall(r"in each account of (\w+)", notes) == ["ann"]
 
     assert "StorageHost=localhost\n" in (box.folder / "soft/slurmdbd.conf").read_text()
     done = harness.run(box.folder / "soft/install.sh", env=env, check=False)

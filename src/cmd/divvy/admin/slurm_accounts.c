@@ -65,6 +65,20 @@ static void tighten(struct limits *l, const struct limits *by)
     }
 }
 
+static bool limits_gpus(const struct limits *l)
+{
+    return lower(lower(l->compute_ppm, l->mem_ppm), l->gpus) != LIMIT_NONE || l->slice_count;
+}
+
+/* Slurm ignores an association's limit for the jobs of a QOS that has the same kind of limit. */
+static bool replaces_quota(const struct limits *of_qos, const struct limits *l)
+{
+    bool gpus = limits_gpus(of_qos) && limits_gpus(l);
+    bool running = of_qos->running != LIMIT_NONE && l->running != LIMIT_NONE;
+    bool pending = of_qos->pending != LIMIT_NONE && l->pending != LIMIT_NONE;
+    return gpus || running || pending;
+}
+
 static void add_tres(const struct script *s, struct text *t, const char *tres, uint64_t max)
 {
     if (!slurm_list_has(s->tres->buf, tres))
@@ -217,7 +231,7 @@ static void add_user(const struct script *s, const struct config_account *accoun
                      const char *user)
 {
     const struct config_account *others = NULL;
-    bool listed = false;
+    size_t memberships = 0;
     if (!slurm_new_cluster_is_name(user)) {
         slurm_omission_add(s->text, "the user", user);
         return;
@@ -227,11 +241,16 @@ static void add_user(const struct script *s, const struct config_account *accoun
             others = a;
         if (is_listed(a, user)) {
             add_member(s, a, user);
-            listed = true;
+            memberships++;
         }
     }
-    if (!listed && others)
+    if (!memberships && others)
         add_member(s, others, user);
+    bool has_quota =
+        limits_gpus(&s->config->user_limits) || s->config->user_limits.running != LIMIT_NONE;
+    if (memberships > 1 && has_quota)
+        slurm_omission_add(s->text, "one quota for all accounts; it applies in each account of",
+                           user);
 }
 
 static void remember_users(struct script *s, char *const *users, size_t count)
@@ -262,21 +281,54 @@ static void find_users(struct script *s)
 
 /* ---- accounts and QOS ---- */
 
+/* 0 if the server's limit is at least as strict, because a QOS's MaxWall would replace that. */
+static int64_t qos_time_us(const struct divvyd_config *c, const struct qos *q)
+{
+    int64_t own_us = shorter(q->limits.time_us, q->user_limits.time_us);
+    int64_t server_us = shorter(c->limits.time_us, c->user_limits.time_us);
+    return shorter(own_us, server_us) == server_us ? 0 : own_us;
+}
+
+static void note_replaced_limits(const struct script *s, const struct qos *q)
+{
+    const struct divvyd_config *c = s->config;
+    int64_t qos_us = qos_time_us(c, q);
+    bool quota =
+        replaces_quota(&q->limits, &c->limits) || replaces_quota(&q->limits, &c->user_limits);
+    bool time = false;
+    for (const struct config_account *a = c->accounts; a < c->accounts + c->account_count; a++) {
+        int64_t account_us = shorter(a->limits.time_us, a->user_limits.time_us);
+        quota |=
+            replaces_quota(&q->limits, &a->limits) || replaces_quota(&q->limits, &a->user_limits);
+        time |= account_us && account_us < qos_us;
+    }
+    if (quota)
+        slurm_omission_add(s->text, "the quotas of accounts and users, for jobs of the QOS",
+                           q->name);
+    if (time)
+        slurm_omission_add(s->text, "the shorter max_time of an account, for jobs of the QOS",
+                           q->name);
+}
+
 static void add_qos(const struct script *s, const struct qos *q)
 {
     AUTO(text) struct text t = TEXT_INIT;
+    struct limits per_user = q->user_limits;
+    if (replaces_quota(&q->limits, &s->config->user_limits))
+        tighten(&per_user, &s->config->user_limits);
     if (q->priority)
         text_addf(&t, " Priority=%u", q->priority);
     if (q->charge != 1)
         text_addf(&t, " UsageFactor=%g", q->charge);
     add_limits(s, &t, &q->limits, false);
-    add_limits(s, &t, &q->user_limits, true);
-    add_max_wall(&t, shorter(q->limits.time_us, q->user_limits.time_us));
+    add_limits(s, &t, &per_user, true);
+    add_max_wall(&t, qos_time_us(s->config, q));
     if (strcasecmp(q->name, QOS_DEFAULT) != 0)
         text_addf(s->text, "sacctmgr -i add qos Name=%s%s\n", q->name, t.buf);
     else if (t.len)
         text_addf(s->text, "sacctmgr -i modify qos where Name=%s set%s\n", q->name, t.buf);
     note_limits(s, &q->limits, &q->user_limits, q->name);
+    note_replaced_limits(s, q);
     if (q->preempts)
         slurm_omission_add(s->text, "preemption by the QOS", q->name);
 }

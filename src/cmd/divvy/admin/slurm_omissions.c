@@ -36,6 +36,7 @@ void slurm_omissions_add(struct text *t, const struct divvyd_config *c)
                 "--on-end, the tables of sweeps, and divvy ide, attach and signal" },
         { true, "services and bookings, except on GPUs that stay in pool queue" },
         { true, "a default of CPUs and RAM for each server; all get that of the smallest" },
+        { true, "the refusal of a job that exceeds max_time or a quota; it waits forever" },
         { true, "the weights of order; Slurm orders by QOS, fair-share and age" },
         { uses_free_ram, "the use of free RAM; a job without --mem is killed above its default" },
         { c->soft_defaults, "the growth of a GPU share beyond its --gpu-mem" },
