@@ -18,10 +18,10 @@ LONG = 600  # seconds for the script
 
 
 @contextlib.contextmanager
-def lab_of(*models):
+def lab_of(*models, policy=POLICY):
     with Lab(list(models)) as lab:
         for node in lab.nodes:
-            node.config.write_text(harness.run(harness.PROGRAMS / "divvy", "setup", "--print-config").stdout + POLICY)
+            node.config.write_text(harness.run(harness.PROGRAMS / "divvy", "setup", "--print-config").stdout + policy)
         yield lab.boot()
 
 
@@ -125,6 +125,7 @@ def test_a_failed_check_changes_nothing_and_a_failed_run_can_be_repeated():
             (other, program(tools, "slurmd", "echo slurm 20.11.4"), f"rm {tools}/slurmd", "it has slurm 20.11.4"),
             (other, program(tools, "date", "/bin/date -d +400sec +%s"), f"rm {tools}/date", "its clock differs"),
             (other, "mv /run/root/.ssh /run/root/away", "mv /run/root/away /run/root/.ssh", "cannot log in"),
+            (other, "touch /run/missing-divvy-slurm-sync", "rm /run/missing-*", "install divvy-slurm"),
             (other, "echo x >/etc/slurm/gres.conf", "rm /etc/slurm/gres.conf", "gres.conf was not written by"),
             (login, "echo x >/etc/slurm/slurmdbd.conf", "rm /etc/slurm/slurmdbd.conf", "slurmdbd.conf was not"),
             (
@@ -161,6 +162,8 @@ def test_a_failed_check_changes_nothing_and_a_failed_run_can_be_repeated():
             done = install(lab, folder)
             assert done.returncode == 1 and "run this script again" in done.stderr, done.stderr
             node.run("rm", f"/run/broken-{unit}")
+            if other.divvy.json("gpus")["cards"][0]["pool"] == "queue":  # a reboot must not start slurmd
+                other.run("test", "-e", "/run/disabled-slurmd")
         login.run("rm", "/etc/slurm/.divvy/accounts")  # as if it had been interrupted there
         with open(folder / "slurm.conf", "a") as conf:
             conf.write("MinJobAge=900\n")
@@ -170,6 +173,47 @@ def test_a_failed_check_changes_nothing_and_a_failed_run_can_be_repeated():
         assert len(set(lab.alice.run("srun", "-N2", "--slice=1g.10gb", "hostname").stdout.split())) == 2
         assert re.findall(r"\S+divvy\S*", other.run("ls", "/etc/munge").stdout) == ["munge.key.before-divvy"]
         assert "MinJobAge=900" in install(lab, generate(lab, "again")).stderr
+
+
+QUOTAS = """
+user_limits: {compute: 1, memory: 1, max_time: 3d}
+accounts:
+  lab: {users: [alice, Dana]}
+  course: {users: [bob], user_limits: {max_time: 12h}}
+qos:
+  big: {limits: {compute: 4, memory: 4}}
+  long: {user_limits: {max_time: 5d}}
+"""
+
+
+def test_limits_hold_in_every_qos_and_later_runs_name_what_needs_attention():
+    with lab_of(("a30:2", "whole auto"), ("a100-80gb", "auto"), policy=QUOTAS) as lab:
+        login, alice, second = lab.login, lab.alice, lab.nodes.pop()
+        with open(lab.folder / "passwd", "a") as passwd:
+            passwd.write(f"Dana:x:2010:2001::{alice.home}:/bin/bash\n")
+        login.divvy.run("mode", "gpu0", "whole")
+        folder = generate(lab)
+        submit(alice, login, "--hold", "--name=thesis", "--", "true")
+        assert install(lab, folder).stderr.count("thesis") == 1
+        alice.run("divvy", "cancel", "--mine")
+        done = install(lab, folder)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+        login.run("setpriv", "--reuid=2010", "--regid=2001", "--clear-groups", "sbatch", "-H", "--wrap=true")
+        for user, limit in ((alice, "3-00:00:00"), (lab.bob, "12:00:00")):
+            job = submit(user, login, "--hold", "--qos=long", "--", "true")
+            assert login.run("squeue", "-hj", job, "-o%l").stdout.strip() == limit
+        small = "--qos=big", "--cpus=1", "--mem=100M"
+        first = submit(alice, login, *small, "--gpus=1", "--", "sleep", "3000")
+        until(lambda: state(lab, first) == "RUNNING", "the first job starts", every=0.5)
+        excess = submit(alice, login, *small, "--slice=1g.6gb", "--", "sleep", "3000")
+        until(lambda: "PerUser" in login.run("squeue", "-hj", excess, "-o%r").stdout, "the quota holds", every=0.5)
+
+        login.run("scontrol", "update", f"nodename={login.name}", "state=drain", "reason=fan")
+        lab.nodes.append(second)
+        done = install(lab, generate(lab, "larger"))
+        assert done.returncode == 1 and "A GPU now counts as 8 instead of 4" in done.stdout, done.stdout + done.stderr
+        assert "were not applied:\nsacctmgr" in done.stdout and f"{login.name} is drained (fan)" in done.stdout
 
 
 def program(folder, name, line):

@@ -108,7 +108,8 @@ check_users() {
     done
     for member in "${probed[@]}"; do
         IFS=: read -r name _ _ home <<<"$member"
-        as_member "$member" test -e || echo "$home, the home directory of $name, is not shared with $controller"
+        as_member "$member" test -e ||
+            echo "$home, the home directory of $name, is not shared with $controller; share it, or remove the user from accounts.sh"
     done
 }
 
@@ -153,6 +154,7 @@ check_server() { # NODE
     [ "$(uname -n | cut -d. -f1)" = "$1" ] || echo "its host name is no longer $1"
     divvy status >/dev/null 2>&1 || echo "divvyd does not answer"
     check_programs slurmd
+    systemctl cat divvy-slurm-sync >/dev/null 2>&1 || echo "the unit divvy-slurm-sync is missing; install divvy-slurm"
     check_versions slurmd
     check_names
     check_users
@@ -217,7 +219,7 @@ check_controller() {
     check_database
     check_edits
     check_running_jobs
-    check_own_queue
+    [[ " ${nodes[*]} " = *" $controller "* ]] || check_own_queue
 }
 
 remove_probes() {
@@ -260,7 +262,18 @@ write_file() { # FILE OWNER MODE
         mv $records/new "$path"
 }
 
-start() { systemctl enable "$1" 2>/dev/null && systemctl restart "$1"; }
+quietly() { # COMMAND... prints its output only if it fails
+    local output
+    output=$("$@" 2>&1) && return
+    echo "$output" >&2
+    return 1
+}
+
+start() { quietly systemctl enable "$1" && systemctl restart "$1"; }
+
+# The package enables slurmd, which then starts at boot once slurm.conf exists. After a failed run, Slurm would
+# allocate GPUs that are still in Divvy's queue.
+hold_slurmd() { has_joined || quietly systemctl disable slurmd; }
 
 write_munge_key() {
     if [ "$(base64 2>/dev/null <$key)" != "$munge_key" ]; then
@@ -311,7 +324,29 @@ create_accounts() {
         }
         # shellcheck source=/dev/null
         . ./accounts.sh
-    ) && touch $records/accounts
+    ) && cp accounts.sh $records/accounts
+}
+
+gpu_price() { sed -n 's/^# A GPU is \([0-9]*\) of .*/\1/p' "$1"; }
+
+# Fails if the quotas in the database have changed their meaning.
+report_accounts() {
+    local commands before
+    commands=$(grep -vxFf $records/accounts accounts.sh | grep '^sacctmgr')
+    before=$(gpu_price $records/accounts)
+    cp accounts.sh $records/accounts
+    [ -z "$commands" ] || printf '%s\n' "accounts.sh runs only once, so these new lines were not applied:" "$commands"
+    [ "$before" != "$(gpu_price accounts.sh)" ] || return 0
+    [[ $(sacctmgr -nP show assoc && sacctmgr -nP show qos) = *@(billing|gres/unit)* ]] || return 0
+    echo "A GPU now counts as $(gpu_price accounts.sh) instead of $before in billing and gres/unit. Scale these limits with sacctmgr."
+    return 1
+}
+
+report_drained_nodes() {
+    local node reason
+    sinfo -hN -t drain -o '%N %E' | sort -u | while read -r node reason; do
+        echo "$node is drained ($reason), and starts no job until: scontrol update nodename=$node state=resume"
+    done
 }
 
 switch_commands() {
@@ -359,6 +394,9 @@ main() {
     [ -z "$problems" ] || fail "nothing was changed, because of these problems:"$'\n'"$problems"
     [ -e $records/accounts ] || sed -n 's/^# \(Not carried over\)/\1/p' accounts.sh
 
+    for i in "${!nodes[@]}"; do
+        on "${hosts[i]}" hold_slurmd || stop "Disabling slurmd on ${nodes[i]}"
+    done
     on '' prepare_machine || stop "Writing the files on $controller"
     for i in "${!nodes[@]}"; do
         on "${hosts[i]}" prepare_machine || stop "Writing the files on ${nodes[i]}"
@@ -374,6 +412,8 @@ main() {
         echo "divvy slurm check on ${nodes[i]}:"
         on "${hosts[i]}" divvy slurm check || status=1
     done
+    report_accounts || status=1
+    report_drained_nodes
     [ $status = 0 ] || fail "the cluster runs, but the findings above need attention"
     echo "${nodes[*]} now share one queue."
 }

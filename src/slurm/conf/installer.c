@@ -14,6 +14,7 @@ static char *database_settings(const char *controller)
     return text_fmt("# made by divvy slurm conf\n"
                     "DbdHost=%s\n"
                     "SlurmUser=slurm\n"
+                    "Parameters=PreserveCaseUser\n"
                     "StorageType=accounting_storage/mysql\n"
                     "StorageHost=localhost\n"
                     "StorageUser=slurm\n"
