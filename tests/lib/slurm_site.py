@@ -6,6 +6,7 @@ import os
 import harness
 
 DATABASE = "ClusterName=c\nAccountingStorageType=accounting_storage/slurmdbd\nAccountingStorageEnforce=safe\n"
+ROOT_ROWS = "c|root|||normal||||||\nc|root|root||||||||"
 
 
 class Site:
@@ -14,8 +15,9 @@ class Site:
         self.etc.mkdir()
         self.bin.mkdir()
         self["gres.conf"] = "AutoDetect=nvml\n"
-        for name, script in (("squeue", ""), ("sacctmgr", ""), ("slurmd", "echo slurm 22.05.8")):
+        for name, script in (("squeue", ""), ("slurmd", "echo slurm 22.05.8")):
             self.program(name, script)
+        self.limits()
 
     def __getitem__(self, name):
         return (self.etc / name).read_text()
@@ -25,6 +27,10 @@ class Site:
 
     def program(self, name, script):
         harness.write_program(self.bin / name, f"#!/bin/sh\n{script}\n")
+
+    def limits(self, qos="", associations=ROOT_ROWS):
+        """Sets the rows that sacctmgr prints."""
+        self.program("sacctmgr", f"""if [ "$3" = qos ]; then echo '{qos}'; else echo '{associations}'; fi""")
 
     def run(self, node, *words, check=True):
         return self.box.divvy.run(

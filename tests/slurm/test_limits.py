@@ -60,7 +60,7 @@ def set_weights(cluster, weights):
 
 
 def findings(cluster):
-    return json.loads(cluster.nodes[0].run("divvy", "slurm", "check", "--json").stdout)["findings"]
+    return json.loads(cluster.nodes[0].run("divvy", "slurm", "check", "--json", check=False).stdout)["findings"]
 
 
 def follow_advice(cluster, limit):
@@ -78,7 +78,7 @@ def starts(cluster, *request):
 
     def verdict():
         shown = cluster.login.run("squeue", "-hj", job, "-o%T %r").stdout
-        return re.match(r"RUNNING|PENDING QOS", shown)
+        return re.match(r"RUNNING|PENDING (QOS|Assoc)", shown)
 
     runs = until(verdict, f"Slurm decides about {request}", every=0.3)[0] == "RUNNING"
     if not runs:
@@ -126,6 +126,27 @@ def test_an_exclusive_job_still_starts(cluster, weights, key):
     assert starts(cluster, "--exclusive", "--slice=1g.10gb")
 
 
+@pytest.mark.parametrize("of_qos, of_account", [("gres/gpu=2", "billing=8"), ("billing=100", "gres/gpu=1")])
+def test_a_qos_does_not_override_the_limit_of_an_account(cluster, request, of_qos, of_account):
+    set_weights(cluster, "GRES/gpu=8")
+    clear = "modify account lab set GrpTRES=billing=-1,gres/gpu=-1,gres/unit:mem=-1"
+    request.addfinalizer(lambda: sacctmgr(cluster, clear))
+    sacctmgr(cluster, f"modify account lab set GrpTRES={of_account}")
+    assert "doubles the quota" in follow_advice(cluster, f"GrpTRES={of_qos}")
+    assert starts(cluster, "--slice=7g.80gb")
+    assert [one for one in SLICES if starts(cluster, one)] == []
+
+
+@pytest.mark.parametrize(
+    "minimum, enough, too_little",
+    [("gres/gpu:a100=1", "--slice=1g.10gb", "--ntasks=1"), ("gres/gpu=2", "--gres=mig:7g.80gb:2", PLAIN)],
+)
+def test_slices_can_reach_a_minimum(cluster, minimum, enough, too_little):
+    set_weights(cluster, "GRES/gpu=8")
+    assert follow_advice(cluster, f"MinTRESPerJob={minimum}") == ""
+    assert starts(cluster, enough) and not starts(cluster, too_little)
+
+
 def test_a_weight_of_one_for_a_gpu_leaves_no_slice_free(cluster):
     sacctmgr(cluster, f"modify qos {cluster.qos} set GrpTRES=billing=4")
     assert "cost more than your plain GPUs" in " ".join(set_weights(cluster, "GRES/gpu=1").split())
@@ -150,3 +171,12 @@ def test_a_full_slice_gets_the_priority_of_a_gpu(cluster):
         finished(cluster.login, job)
     assert {cluster.login.run("squeue", "-htall", "-j", job, "-o%Q").stdout for job in jobs} == {"15000\n"}
     assert findings(cluster) == []
+
+
+def test_a_user_who_sees_only_some_limits_is_not_reassured(cluster):
+    conf = cluster.etc / "slurmdbd.conf"
+    conf.write_text(f"{conf.read_text()}PrivateData=accounts,users\n")
+    cluster.login.systemctl("restart", "slurmdbd")
+    until(lambda: "limits_unread" not in [one["id"] for one in findings(cluster)], "root sees all limits", every=0.3)
+    done = cluster.alice.run("divvy", "slurm", "check", on=cluster.nodes[0])
+    assert "does not show all associations" in " ".join(done.stdout.split())

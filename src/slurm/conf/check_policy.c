@@ -8,6 +8,8 @@
 #include "slurm/conf/site_policy.h"
 
 #define CONF l->site->conf_name
+#define ROUNDED_PRICE                                                                              \
+    0.99 /* a weight that is written with few digits reaches this part of its price */
 
 static uint32_t gpu_units(const struct slurm_rule_context *l)
 {
@@ -23,27 +25,11 @@ static char *extended(const struct slurm_line *line, const char *key, const char
     return text_fmt("%s=%s%s%s", key, old, old[0] ? "," : "", word);
 }
 
-static bool is_other_node(const char *name, void *own)
-{
-    return strcmp(name, own) != 0 && !slurm_list_has("DEFAULT,could-be", name);
-}
-
-static bool other_nodes_have_slices(const struct slurm_site *site)
-{
-    for (size_t i = 0; i < site->conf.count; i++) {
-        const struct slurm_line *line = &site->conf.lines[i];
-        const char *nodes = slurm_value(line, "NodeName");
-        if (nodes && slurm_gres_sum(slurm_node_gres(site, line), "mig", NULL) &&
-            slurm_hostlist_for_each(nodes, is_other_node, site->node))
-            return true;
-    }
-    return false;
-}
-
 static void slices_are_leased_late(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at = slurm_find(&l->site->conf, "PrologFlags");
-    if (!slurm_policy_prolog_at_allocation(&l->site->conf) && other_nodes_have_slices(l->site))
+    if (!slurm_policy_prolog_at_allocation(&l->site->conf) &&
+        slurm_policy_others_have_slices(l->site))
         slurm_add_finding(l, SEVERITY_TROUBLE, "late_prolog", CONF, at,
                           text_dup("a job on several nodes gets its slices on each only at its "
                                    "first step there: later jobs can take their place"),
@@ -60,8 +46,9 @@ static void slices_are_not_accounted(const struct slurm_rule_context *l)
     slurm_add_finding(
         l, SEVERITY_TROUBLE, "not_accounted", CONF, at,
         text_dup("Slurm does not record slices, and limits on gres/gpu do not cover them"),
-        text_fmt("%s\nthen add gres/unit to each limit on gres/gpu with sacctmgr, at %u per GPU",
-                 setting, gpu_units(l)));
+        text_fmt("%s\nand apply the patch from divvy slurm conf --diff, which names the limits to "
+                 "extend",
+                 setting));
 }
 
 static void slices_are_not_billed(const struct slurm_rule_context *l)
@@ -103,16 +90,45 @@ static void slices_cost_more_than_gpus(const struct slurm_rule_context *l)
     for (size_t i = 0; i < l->site->conf.count; i++) {
         const struct slurm_line *line = &l->site->conf.lines[i];
         const char *old = slurm_value(line, "TRESBillingWeights");
-        uint32_t factor = old ? slurm_policy_weight_factor(old, l->site, &types) : 1;
-        if (factor == 1 || slurm_policy_unit_weight(old) < 1)
+        if (!old || slurm_policy_weight_factor(old, l->site, &types) == 1 ||
+            slurm_policy_unit_weight(old) < 1)
             continue;
+        uint32_t factor = slurm_policy_site_factor(l->site, &types);
         auto_free char *weights = slurm_policy_multiply_weights(old, factor, l->site, &types);
         slurm_add_finding(l, SEVERITY_ADVICE, "slices_overpriced", CONF, line,
                           text_dup("the slices of a GPU cost more than a plain GPU, also in an "
                                    "--exclusive job, because a unit cannot cost less than 1"),
                           text_fmt("TRESBillingWeights=%s\nand multiply the weights of all other "
-                                   "partitions, and each limit on billing, by %u",
-                                   weights, factor));
+                                   "partitions, and each limit on billing, by %u; a partition "
+                                   "without weights needs CPU=%u",
+                                   weights, factor, factor));
+    }
+}
+
+/* A partition has one weight for units, which the patch of its first converted model has set. */
+static void slices_cost_less_than_gpus(const struct slurm_rule_context *l)
+{
+    AUTO(slurm_static_types) struct slurm_static_types types = { .rows = NULL };
+    const struct slurm_site *site = l->site;
+    slurm_static_types_read(site, &types);
+    for (size_t i = 0; i < site->conf.count; i++) {
+        const struct slurm_line *line = &site->conf.lines[i];
+        const char *name = slurm_value(line, "PartitionName");
+        if (!name || slurm_list_has(name, "DEFAULT") ||
+            !slurm_partition_has_node(site, line, l->node, site->node))
+            continue;
+        const char *weights = slurm_partition_value(site, line, "TRESBillingWeights");
+        auto_free char *type = slurm_policy_own_type(weights, site, &types);
+        double unit = slurm_policy_unit_weight(weights);
+        double price = slurm_policy_unit_price(weights, site, &types);
+        if (!type || unit < 1 || unit >= price * ROUNDED_PRICE)
+            continue;
+        slurm_add_finding(l, SEVERITY_ADVICE, "slices_underpriced", CONF, line,
+                          text_fmt("in partition %s, the slices of one %s cost %g instead of %g",
+                                   name, type, unit * gpu_units(l), price * gpu_units(l)),
+                          text_fmt("set GRES/unit:mem=%g in its TRESBillingWeights\nthat weight "
+                                   "holds for every model, so give each its own partition",
+                                   price));
     }
 }
 
@@ -136,6 +152,16 @@ static uint64_t site_total(const struct slurm_site *site, const char *name, cons
     return total;
 }
 
+/* The priority that one GPU gets from a weight, which Slurm may divide among the GPUs of the type. */
+static double gpu_priority(const struct slurm_site *site, double weight, const char *type,
+                           bool absolute)
+{
+    uint64_t gpus = site_total(site, "gpu", type);
+    if (absolute)
+        return weight;
+    return gpus ? weight / (double)gpus : 0;
+}
+
 /* Slurm divides each weight by the partition's total of that TRES, unless a flag prevents it. */
 static void slices_have_no_priority(const struct slurm_rule_context *l)
 {
@@ -147,18 +173,28 @@ static void slices_have_no_priority(const struct slurm_rule_context *l)
         return;
     bool absolute =
         slurm_list_has(flags, "NO_NORMAL_TRES") || slurm_list_has(flags, "NO_NORMAL_ALL");
-    uint64_t gpus = site_total(l->site, "gpu", NULL), units = site_total(l->site, "unit", "mem");
-    double unit = gpu / gpu_units(l);
-    if (!absolute)
-        unit = gpus ? unit * (double)units / (double)gpus : gpu;
+    AUTO(slurm_static_types) struct slurm_static_types types = { .rows = NULL };
+    slurm_static_types_read(l->site, &types);
+    auto_free char *type = slurm_policy_own_type(weights, l->site, &types);
+    double own = gpu_priority(l->site, slurm_policy_type_weight(weights, NULL), NULL, absolute);
+    if (type)
+        own += gpu_priority(l->site, slurm_policy_type_weight(weights, type), type, absolute);
+    double units = absolute ? 1 : (double)site_total(l->site, "unit", "mem");
+    double unit = own * units / gpu_units(l);
+    const char *remark = absolute
+                             ? ""
+                             : "this is exact for a partition of all nodes, while their GPUs stay "
+                               "divided as they are";
+    if (own <= 0) {
+        unit = absolute ? gpu / gpu_units(l) : gpu;
+        remark = "this is an estimate, because no plain GPU of this node's model has a weight";
+    }
     slurm_add_finding(
         l, SEVERITY_ADVICE, "priority_misses_slices", CONF, at,
         text_dup("PriorityWeightTRES raises the priority of jobs with plain GPUs, but not of jobs "
                  "with slices"),
         text_fmt("PriorityWeightTRES=%s,GRES/unit:mem=%.0f\n%s", weights, unit < 1 ? 1 : unit,
-                 absolute ? ""
-                          : "this is exact for a partition of all nodes, while their GPUs stay "
-                            "divided as they are"));
+                 remark));
 }
 
 static bool has_surplus_units(const struct slurm_site *site)
@@ -279,11 +315,17 @@ static void preemption_can_be_in_vain(const struct slurm_rule_context *l)
 }
 
 slurm_rule *const slurm_policy_rules[] = {
-    slices_are_leased_late,    slices_are_not_accounted,
-    slices_are_not_billed,     shared_gpus_are_overbilled,
-    script_is_outdated,        static_types_are_outdated,
-    preemption_can_be_in_vain, slices_cost_more_than_gpus,
-    slices_have_no_priority,   NULL,
+    slices_are_leased_late,
+    slices_are_not_accounted,
+    slices_are_not_billed,
+    shared_gpus_are_overbilled,
+    script_is_outdated,
+    static_types_are_outdated,
+    preemption_can_be_in_vain,
+    slices_cost_more_than_gpus,
+    slices_have_no_priority,
+    slices_cost_less_than_gpus,
+    NULL,
 };
 
 static void site_has_no_plain_gpus(const struct slurm_rule_context *l)

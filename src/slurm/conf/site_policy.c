@@ -58,16 +58,70 @@ static double weight_after(const char *weights, const char *key)
     return at ? strtod(at + strlen(key), NULL) : 0;
 }
 
-bool slurm_policy_names_own_model(const struct slurm_site *site, const char *type)
+static bool is_other_node(const char *name, void *own)
 {
-    for (size_t i = 0; i < site->inv.gpu_count; i++) {
-        auto_free char *name = slurm_detected_name(&site->inv.gpus[i].gpu, NULL);
-        const char *at = strcasestr(name, type);
-        bool named = at && !isdigit((unsigned char)at[strlen(type)]); /* a10 is no a100 */
-        if (named && slurm_is_divvy_managed(site, &site->inv.gpus[i]))
+    return strcmp(name, own) != 0 && !slurm_list_has("DEFAULT,could-be", name);
+}
+
+bool slurm_policy_others_have_slices(const struct slurm_site *site)
+{
+    for (size_t i = 0; i < site->conf.count; i++) {
+        const struct slurm_line *line = &site->conf.lines[i];
+        const char *nodes = slurm_value(line, "NodeName");
+        if (nodes && slurm_gres_sum(slurm_node_gres(site, line), "mig", NULL) &&
+            slurm_hostlist_for_each(nodes, is_other_node, site->node))
             return true;
     }
     return false;
+}
+
+/* As AutoDetect matches a type, or as Divvy writes it: "rtx4090" is no part of the GPU's name. */
+static bool names_model(const struct gpu *gpu, const char *type)
+{
+    AUTO(text) struct text generated = TEXT_INIT;
+    auto_free char *name = slurm_detected_name(gpu, NULL);
+    const char *at = strcasestr(name, type);
+    slurm_add_type(&generated, &gpu->gpu_model);
+    if (strcasecmp(generated.buf, type) == 0)
+        return true;
+    return at && !isdigit((unsigned char)at[strlen(type)]); /* a10 is no a100 */
+}
+
+static bool is_type_of_all_gpus(const struct slurm_site *site, const char *type)
+{
+    const struct slurm_line *node = slurm_node_line(site);
+    const struct inventory_gpu *gpus = site->inv.gpus;
+    for (size_t i = 1; i < site->inv.gpu_count; i++)
+        if (!text_same(gpus[i].gpu.gpu_model.name, gpus[0].gpu.gpu_model.name))
+            return false;
+    return node && slurm_gres_sum(slurm_node_gres(site, node), "gpu", type);
+}
+
+bool slurm_policy_names_own_model(const struct slurm_site *site, const char *type)
+{
+    bool all = is_type_of_all_gpus(site, type);
+    for (size_t i = 0; i < site->inv.gpu_count; i++)
+        if (slurm_is_divvy_managed(site, &site->inv.gpus[i]) &&
+            (all || names_model(&site->inv.gpus[i].gpu, type)))
+            return true;
+    return false;
+}
+
+char *slurm_policy_own_type(const char *weights, const struct slurm_site *site,
+                            const struct slurm_static_types *types)
+{
+    for (char *type; (type = next_type(&weights)); free(type)) {
+        auto_free char *profile = slurm_static_types_profile(types, type);
+        if (!profile && slurm_policy_names_own_model(site, type))
+            return type;
+    }
+    return NULL;
+}
+
+double slurm_policy_type_weight(const char *weights, const char *type)
+{
+    auto_free char *key = type ? text_fmt(TYPED_GPU "%s=", type) : text_dup("gres/gpu=");
+    return weight_after(weights, key);
 }
 
 static uint32_t profile_units(const struct slurm_counts *counts, const char *profile)
@@ -88,8 +142,8 @@ static void lower_price(double *price, double weight, uint32_t units)
 }
 
 /* The types of other models count only if nothing else gives a price. */
-static double unit_price(const char *weights, const struct slurm_site *site,
-                         const struct slurm_static_types *types)
+double slurm_policy_unit_price(const char *weights, const struct slurm_site *site,
+                               const struct slurm_static_types *types)
 {
     AUTO(slurm_counts) struct slurm_counts counts = { .all_requests = site->all_requests };
     bool sums = !slurm_list_has(slurm_conf_value(&site->conf, "PriorityFlags"), "MAX_TRES");
@@ -155,7 +209,7 @@ char *slurm_policy_billing_weights(const char *weights, const struct slurm_site 
     /* A job with --gpu-mem has no mig. */
     bool bills_each_slice =
         weight_after(weights, "gres/mig=") >= LEAST_PRICE && !site->all_requests;
-    double price = bills_each_slice ? 0 : unit_price(weights, site, types);
+    double price = bills_each_slice ? 0 : slurm_policy_unit_price(weights, site, types);
     return price > 0 ? text_fmt("%s," UNIT_WEIGHT "%g", weights, MAX_OF(price, LEAST_PRICE)) : NULL;
 }
 
@@ -164,13 +218,27 @@ uint32_t slurm_policy_weight_factor(const char *weights, const struct slurm_site
 {
     AUTO(slurm_counts) struct slurm_counts counts = { .all_requests = site->all_requests };
     slurm_count_gres(&site->inv, &counts);
-    double price = unit_price(weights, site, types);
+    double price = slurm_policy_unit_price(weights, site, types);
+    if (slurm_policy_unit_weight(weights) > LEAST_PRICE) /* so it was not rounded up */
+        return 1;
     bool rounds_to_nothing = price > 0 && price < LEAST_PRICE;
     if (!rounds_to_nothing || !counts.gpu_units)
         return 1;
     uint32_t factor = counts.gpu_units;
     while (price * factor < LEAST_PRICE && factor < FACTOR_MAX)
         factor *= 2;
+    return factor;
+}
+
+uint32_t slurm_policy_site_factor(const struct slurm_site *site,
+                                  const struct slurm_static_types *types)
+{
+    uint32_t factor = 1;
+    for (size_t i = 0; i < site->conf.count; i++) {
+        const char *weights = slurm_value(&site->conf.lines[i], "TRESBillingWeights");
+        uint32_t own = weights ? slurm_policy_weight_factor(weights, site, types) : 1;
+        factor = MAX_OF(factor, own);
+    }
     return factor;
 }
 
@@ -188,7 +256,7 @@ char *slurm_policy_multiply_weights(const char *weights, uint32_t factor,
         double weight = strtod(value + 1, &suffix);
         text_addf(&t, "%.*s=%g%s,", (int)(value - entry), entry, weight * factor, suffix);
     }
-    text_addf(&t, UNIT_WEIGHT "%g", unit_price(weights, site, types) * factor);
+    text_addf(&t, UNIT_WEIGHT "%g", slurm_policy_unit_price(weights, site, types) * factor);
     return strcasestr(weights, SURPLUS_WEIGHT) ? slurm_policy_deduct_surplus(t.buf) : text_take(&t);
 }
 

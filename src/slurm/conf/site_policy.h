@@ -21,12 +21,29 @@ bool slurm_policy_prolog_at_allocation(const struct slurm_lines *conf);
 /* Does it have slurmdbd, and apply the limits of its associations and QOS? */
 bool slurm_policy_enforces_limits(const struct slurm_lines *conf);
 
-/* Is this type of `gpu` the model of a GPU that Divvy allocates on this node? */
+/* Does Divvy allocate GPUs on another node too? */
+bool slurm_policy_others_have_slices(const struct slurm_site *site);
+
+/*
+ * Is this type of `gpu` the model of a GPU that Divvy allocates on this node? On a node with one
+ * model, any type in its Gres= is.
+ */
 bool slurm_policy_names_own_model(const struct slurm_site *site, const char *type);
 
 /* In a list of weights, that of a memory unit, and that of the dearest plain GPU; 0: none. */
 double slurm_policy_unit_weight(const char *weights);
 double slurm_policy_gpu_weight(const char *weights);
+
+/* In a list of weights, the first type that is this node's model; NULL: none. Caller frees. */
+char *slurm_policy_own_type(const char *weights, const struct slurm_site *site,
+                            const struct slurm_static_types *types);
+
+/* In a list of weights, that of gres/gpu with this type, or with NULL the one without; 0: none. */
+double slurm_policy_type_weight(const char *weights, const char *type);
+
+/* What a unit costs in the cheapest type of this node's slices and GPUs; 0: no GPU is billed. */
+double slurm_policy_unit_price(const char *weights, const struct slurm_site *site,
+                               const struct slurm_static_types *types);
 
 /*
  * A value of TRESBillingWeights, with a weight for unit:mem: the lowest price of a unit among the
@@ -40,10 +57,13 @@ char *slurm_policy_billing_weights(const char *weights, const struct slurm_site 
 
 /*
  * A GPU that costs less than its number of units is cheaper than its slices. The first function
- * returns the factor for all weights that corrects this, or 1; the second applies it. Caller frees.
+ * returns the factor that corrects this in one list of weights, or 1. All partitions need the same
+ * factor, which the second returns. The third applies it. Caller frees.
  */
 uint32_t slurm_policy_weight_factor(const char *weights, const struct slurm_site *site,
                                     const struct slurm_static_types *types);
+uint32_t slurm_policy_site_factor(const struct slurm_site *site,
+                                  const struct slurm_static_types *types);
 char *slurm_policy_multiply_weights(const char *weights, uint32_t factor,
                                     const struct slurm_site *site,
                                     const struct slurm_static_types *types);

@@ -2,7 +2,7 @@
 
 import pytest
 
-from slurm_site import DATABASE, Site
+from slurm_site import DATABASE, ROOT_ROWS, Site
 
 ONLY_GPUS = "GRES/gpu=8"
 WITH_CPUS = "CPU=1,GRES/gpu=64"
@@ -16,11 +16,12 @@ def site(box):
     return Site(box)
 
 
-def adopt(site, weights, more=""):
+def adopt(site, weights, more="", gpu_type="a100"):
     """Returns the notes of the patch."""
-    site["gres.conf"] = "Name=gpu Type=a100 File=/dev/nvidia[0-1]\n"
+    site["gres.conf"] = f"Name=gpu Type={gpu_type} File=/dev/nvidia[0-1]\n"
     site["slurm.conf"] = (
-        f"{DATABASE}NodeName=a CPUs=8 Gres=gpu:a100:2\nPartitionName=p Nodes=ALL TRESBillingWeights={weights}\n{more}"
+        f"{DATABASE}NodeName=a CPUs=8 Gres=gpu:{gpu_type}:2\n"
+        f"PartitionName=p Nodes=ALL TRESBillingWeights={weights}\n{more}"
     )
     return site.patch("a")
 
@@ -28,7 +29,7 @@ def adopt(site, weights, more=""):
 def advice(site, *limits):
     """For each GrpTRES, what the command sets and the explanation; None if it is not named."""
     rows = "\n".join(f"q{i}|{limit}||||||||||" for i, limit in enumerate(limits))
-    site.program("sacctmgr", f"""[ "$3" != qos ] || echo '{rows}'""")
+    site.limits(rows)
     found = dict.fromkeys(limits)
     for one in site.all_findings():
         if one["what"].startswith("GrpTRES="):
@@ -92,3 +93,59 @@ def test_a_priority_for_gpus_is_named(site):
         assert line == f"PriorityWeightTRES=CPU=10,GRES/gpu=4000,GRES/unit:mem={weight}"
     site["slurm.conf"] += f"{line}\n"
     assert "priority_misses_slices" not in site.findings()
+
+
+def test_a_priority_by_type_is_that_of_the_own_model(site):
+    weights = "PriorityWeightTRES=GRES/gpu=400,GRES/gpu:a100=1000,GRES/gpu:h100=9000"
+    adopt(site, ONLY_GPUS, f"NodeName=b Gres=gpu:h100:3\n{weights}\n")
+    assert site.findings()["priority_misses_slices"]["next"][0] == f"{weights},GRES/unit:mem=1100"
+
+
+def test_a_type_of_any_name_keeps_its_price_and_its_limit(site):
+    adopt(site, "GRES/gpu:Ampere=80,GRES/gpu:t4=8", gpu_type="Ampere")
+    assert "GRES/unit:mem=10\n" in site["slurm.conf"]
+    assert advice(site, "gres/gpu:ampere=1")["gres/gpu:ampere=1"][0] == "gres/unit:mem=8"
+
+
+def test_a_limit_on_a_geforce_type_is_named(box):
+    box.machine.up("rtx4090:2")
+    box.divvy.start().run("pool", "gpu0", "gpu1", "slurm")
+    box.divvy.run("mode", "gpu0", "gpu1", "shared")
+    site = Site(box)
+    site["slurm.conf"] = f"{DATABASE}NodeName=a CPUs=8 Gres=gpu:2\nPartitionName=p Nodes=ALL\n"
+    site.patch("a", "--all-requests")
+    setting, why = advice(site, "gres/gpu:rtx4090=1")["gres/gpu:rtx4090=1"]
+    assert setting == "gres/unit:mem=8" and "doubles" not in why  # no plain GPU is left
+
+
+def test_the_settings_for_another_model_do_not_cover_this_one(site):
+    adopt(site, "GRES/gpu:a30=16,GRES/gpu:a100=80,GRES/unit:mem=4", "NodeName=b Gres=gpu:a30:4\n")
+    assert "cost 32 instead of 80" in site.findings()["slices_underpriced"]["what"]
+    limits = "gres/gpu:a100=1,gres/gpu:a30=4,gres/unit:mem="
+    found = advice(site, f"{limits}16", f"{limits}8", f"{limits}1000", "gres/gpu:a100=0")
+    assert [one and one[0] for one in found.values()] == ["gres/unit:mem=8", None, None, "gres/unit:mem=0"]
+    assert "all models together" in found["gres/gpu:a100=0"][1]
+
+
+def test_all_partitions_get_the_same_factor(site):
+    adopt(site, "GRES/gpu=4", "PartitionName=cheap Nodes=ALL TRESBillingWeights=GRES/gpu=0.5\n")
+    assert [one["next"][0] for one in site.all_findings() if one["id"] == "slices_overpriced"] == [
+        "TRESBillingWeights=GRES/gpu=64,GRES/unit:mem=8",
+        "TRESBillingWeights=GRES/gpu=8,GRES/unit:mem=1",
+    ]
+
+
+def test_a_qos_is_named_if_a_job_on_this_node_can_have_it(site):
+    adopt(site, ONLY_GPUS, "NodeName=b\nPartitionName=other Nodes=b QOS=Lab\n")
+    conf = site["slurm.conf"]
+    for granted, own, named in (("", "", False), ("+lab", "", True), ("lab", "AllowQos=normal", False)):
+        site["slurm.conf"] = conf.replace("Nodes=ALL", f"Nodes=ALL {own}")
+        site.limits("lab|gres/gpu=1", f"{ROOT_ROWS}\nc|x|||{granted}||||||")
+        assert ("limit_misses_slices" in site.findings()) == named, (granted, own)
+
+
+def test_hidden_associations_are_not_taken_for_none(site):
+    adopt(site, ONLY_GPUS)
+    assert "limits_unread" not in site.findings()
+    site.limits(associations="c|root|||normal||||||\nc|lab|alice||||||||")
+    assert "limits_unread" in site.findings()

@@ -82,7 +82,7 @@ def test_a_unit_costs_no_more_than_it_did_in_any_type(site):
 
 
 def test_a_minimum_is_a_fault_only_where_it_reaches_slices(site):
-    site.program("sacctmgr", """[ "$3" != qos ] || echo 'a;b|||||||||||gres/gpu=1'""")
+    site.limits("a;b|||||||||||gres/gpu=1")
     site["slurm.conf"] = DATABASE + NODES + "PartitionName=p QOS=a;b Nodes=b TRESBillingWeights=CPU=1,GRES/gpu=8\n"
     assert "MinTRES" not in site.patch("a")
     site["slurm.conf"] = site["slurm.conf"].replace("Nodes=b", "Nodes=ALL")
