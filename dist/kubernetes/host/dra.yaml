@@ -21,6 +21,15 @@ spec:
             nodeSelectorTerms:
             - matchExpressions:
               - {key: divvy/plugin, operator: In, values: [dra]}
+              - key: nvidia.com/gpu.deploy.device-plugin
+                operator: NotIn
+                values: [paused-for-driver-upgrade, divvy_paused-for-driver-upgrade, divvy-dra_paused-for-driver-upgrade]
+              - key: nvidia.com/gpu.deploy.client
+                operator: NotIn
+                values: [paused-for-driver-upgrade, divvy_paused-for-driver-upgrade, divvy-dra_paused-for-driver-upgrade]
+              - key: nvidia.com/gpu.deploy.dra-validator
+                operator: NotIn
+                values: [paused-for-driver-upgrade, divvy_paused-for-driver-upgrade, divvy-dra_paused-for-driver-upgrade]
             - matchExpressions:
               - {key: divvy/plugin, operator: DoesNotExist}
               - {key: nvidia.com/gpu.deploy.device-plugin, operator: In, values: [divvy-dra]}
@@ -46,6 +55,7 @@ spec:
         - {name: device-plugins, mountPath: /var/lib/kubelet/device-plugins} # lock file: one plugin per node
         - {name: plugins, mountPath: /var/lib/kubelet/plugins}
         - {name: registry, mountPath: /var/lib/kubelet/plugins_registry}
+        - {name: pod-resources, mountPath: /var/lib/kubelet/pod-resources} # which old slices have a pod
         - {name: divvy, mountPath: /run/divvy}
         - {name: cdi, mountPath: /run/cdi, readOnly: true}
       volumes:
@@ -55,6 +65,8 @@ spec:
         hostPath: {path: /var/lib/kubelet/plugins, type: DirectoryOrCreate}
       - name: registry
         hostPath: {path: /var/lib/kubelet/plugins_registry, type: Directory}
+      - name: pod-resources
+        hostPath: {path: /var/lib/kubelet/pod-resources, type: Directory}
       - name: divvy
         hostPath: {path: /run/divvy, type: DirectoryOrCreate}
       - name: cdi

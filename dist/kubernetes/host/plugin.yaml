@@ -21,6 +21,15 @@ spec:
             nodeSelectorTerms:
             - matchExpressions:
               - {key: divvy/plugin, operator: In, values: [device]}
+              - key: nvidia.com/gpu.deploy.device-plugin
+                operator: NotIn
+                values: [paused-for-driver-upgrade, divvy_paused-for-driver-upgrade, divvy-dra_paused-for-driver-upgrade]
+              - key: nvidia.com/gpu.deploy.client
+                operator: NotIn
+                values: [paused-for-driver-upgrade, divvy_paused-for-driver-upgrade, divvy-dra_paused-for-driver-upgrade]
+              - key: nvidia.com/gpu.deploy.dra-validator
+                operator: NotIn
+                values: [paused-for-driver-upgrade, divvy_paused-for-driver-upgrade, divvy-dra_paused-for-driver-upgrade]
             - matchExpressions:
               - {key: divvy/plugin, operator: DoesNotExist}
               - {key: nvidia.com/gpu.deploy.device-plugin, operator: In, values: [divvy]}

@@ -13,6 +13,10 @@ imagePullSecrets: {{ toJson . }}
 {{/*
 Selects nodes by the values of Divvy's label or, if they lack it, by those of the GPU Operator's,
 which the Operator may delete.
+
+Before the Operator unloads the driver, it pauses its labels: "true" becomes
+"paused-for-driver-upgrade", "false" stays, and other values get that suffix. The pods leave
+meanwhile, because divvyd keeps the GPUs open. In its DRA mode, the Operator has only the last label.
 */}}
 {{- define "divvy.affinity" -}}
 affinity:
@@ -21,6 +25,11 @@ affinity:
       nodeSelectorTerms:
       - matchExpressions:
         - {key: divvy/plugin, operator: In, values: [{{ .own }}]}
+        {{- range list "device-plugin" "client" "dra-validator" }}
+        - key: nvidia.com/gpu.deploy.{{ . }}
+          operator: NotIn
+          values: [paused-for-driver-upgrade, divvy_paused-for-driver-upgrade, divvy-dra_paused-for-driver-upgrade]
+        {{- end }}
       - matchExpressions:
         - {key: divvy/plugin, operator: DoesNotExist}
         - {key: nvidia.com/gpu.deploy.device-plugin, operator: In, values: [{{ .nvidia }}]}

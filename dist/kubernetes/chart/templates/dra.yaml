@@ -34,6 +34,7 @@ spec:
         - {name: device-plugins, mountPath: /var/lib/kubelet/device-plugins} # lock file: one plugin per node
         - {name: plugins, mountPath: {{ $kubelet }}/plugins}
         - {name: registry, mountPath: {{ $kubelet }}/plugins_registry}
+        - {name: pod-resources, mountPath: {{ $kubelet }}/pod-resources} # which old slices have a pod
         - {name: divvy, mountPath: /run/divvy}
         - {name: cdi, mountPath: /run/cdi, readOnly: true}
       volumes:
@@ -43,6 +44,8 @@ spec:
         hostPath: {path: {{ $kubelet }}/plugins, type: DirectoryOrCreate}
       - name: registry
         hostPath: {path: {{ $kubelet }}/plugins_registry, type: Directory}
+      - name: pod-resources
+        hostPath: {path: {{ $kubelet }}/pod-resources, type: Directory}
       - name: divvy
         hostPath: {path: /run/divvy, type: DirectoryOrCreate}
       - name: cdi
