@@ -314,15 +314,19 @@ bool resource_slices_equal(const json_t *a, const json_t *b)
 
 /* ---- classes ---- */
 
-static json_t *class_of(const char *resource, const char *attribute, const char *value)
+/* A CEL expression that selects the devices of a driver by one attribute. Caller frees. */
+static char *selector_of(const char *driver, const char *attribute, const char *value)
+{
+    return text_fmt("device.driver == '%s' && device.attributes['%s'].%s == '%s'", driver, driver,
+                    attribute, value);
+}
+
+static json_t *class_of(const char *resource, const char *expression)
 {
     json_t *o = json_object(), *meta = json_object(), *spec = json_object();
     json_t *selectors = json_array(), *selector = json_object(), *cel = json_object();
     auto_free char *name = text_fmt("divvy-%s", resource);
     auto_free char *extended = text_fmt("nvidia.com/%s", resource);
-    auto_free char *expression = text_fmt("device.driver == '" DRA_DRIVER
-                                          "' && device.attributes['" DRA_DRIVER "'].%s == '%s'",
-                                          attribute, value);
     json_put_text(cel, "expression", expression);
     json_put(selector, "cel", cel);
     json_add(selectors, selector);
@@ -336,15 +340,28 @@ static json_t *class_of(const char *resource, const char *attribute, const char 
     return o;
 }
 
+/*
+ * One class serves nvidia.com/gpu in the whole cluster, and NVIDIA's DRA driver has a class with
+ * that name too. Whichever the scheduler picks, the nodes of NVIDIA's driver must get their pods.
+ */
+static json_t *whole_gpu_class(void)
+{
+    auto_free char *own = selector_of(DRA_DRIVER, "type", "gpu");
+    auto_free char *nvidias = selector_of("gpu.nvidia.com", "type", "gpu");
+    auto_free char *either = text_fmt("(%s) || (%s)", own, nvidias);
+    return class_of("gpu", either);
+}
+
 void device_classes_add(const struct gpu_model *b, json_t *ret)
 {
     if (!json_array_size(ret))
-        json_add(ret, class_of("gpu", "type", "gpu"));
+        json_add(ret, whole_gpu_class());
     for (uint32_t i = 0; i < b->profile_count; i++) {
         auto_free char *resource = text_fmt("mig-%s", b->profiles[i].name);
         for (char *c = resource; *c; c++)
             *c = *c == '+' ? '.' : *c; /* as in NVIDIA's plugin */
-        json_t *class = class_of(resource, "profile", b->profiles[i].name);
+        auto_free char *selector = selector_of(DRA_DRIVER, "profile", b->profiles[i].name);
+        json_t *class = class_of(resource, selector);
         if (json_list_has(ret, class))
             json_decref(class);
         else
@@ -354,7 +371,8 @@ void device_classes_add(const struct gpu_model *b, json_t *ret)
 
 json_t *device_class_any_mig(void)
 {
-    json_t *class = class_of("mig", "type", "mig");
+    auto_free char *selector = selector_of(DRA_DRIVER, "type", "mig");
+    json_t *class = class_of("mig", selector);
     (void)json_object_del(json_object_get(class, "spec"), "extendedResourceName"); /* it exists */
     return class;
 }
