@@ -36,6 +36,7 @@ plugin:
     limits: {memory: 64Mi}
 
 dra:
+  deviceClasses: false # true: create the DeviceClasses that DRA nodes need; they affect the whole cluster
   args: [] # divvy-dra-driver(8), such as --evict-sick
   env: {}
   resources:
