@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
+#include "base/parse/json_fields.h"
 #include "base/strv.h"
 #include "doctor/kubernetes/rule_helpers.h"
 #include "core/job/job.h"
@@ -26,6 +28,8 @@ void kubelet_node_done(struct kubelet_node *s)
     free(s->labels);
     free(s->version);
     free(s->gates);
+    free(s->quotas);
+    free(s->mig_strategy);
     inventory_done(&s->inv);
     strv_free(s->unseen);
     *s = (struct kubelet_node)KUBELET_NODE_INIT;
@@ -60,6 +64,32 @@ size_t kubelet_count_gpus(const struct kubelet_node *s)
     for (size_t i = 0; i < s->inv.gpu_count; i++)
         count += s->inv.gpus[i].pool == POOL_KUBERNETES;
     return count;
+}
+
+char *kubelet_label(const struct kubelet_node *s, const char *name)
+{
+    auto_json json_t *all = s->labels ? json_loads(s->labels, 0, NULL) : NULL;
+    const char *value = json_string_value(json_object_get(all, name));
+    return text_dup(value ? value : "");
+}
+
+bool kubelet_is_gpu_resource(const char *name)
+{
+    return text_starts(name, "nvidia.com/gpu") || text_starts(name, "nvidia.com/mig-") ||
+           text_starts(name, "divvy/gpu-");
+}
+
+json_t *kubelet_gpu_resources(const struct kubelet_node *s)
+{
+    auto_json json_t *all = s->allocatable ? json_loads(s->allocatable, 0, NULL) : NULL;
+    json_t *resources = json_object(), *count;
+    const char *name;
+    json_object_foreach(all, name, count)
+    {
+        if (kubelet_is_gpu_resource(name) && !text_same(json_string_value(count), "0"))
+            json_put_bool(resources, name, true);
+    }
+    return resources;
 }
 
 /*
@@ -343,9 +373,10 @@ kubelet_rule *const kubelet_node_rules[] = { no_gpus,
 
 void kubelet_check(const struct kubelet_node *s, struct findings *ret)
 {
-    for (size_t i = 0; kubelet_node_rules[i]; i++)
-        kubelet_node_rules[i](s, ret);
-    for (size_t i = 0; kubelet_cluster_rules[i]; i++)
-        kubelet_cluster_rules[i](s, ret);
+    kubelet_rule *const *const lists[] = { kubelet_node_rules, kubelet_cluster_rules,
+                                           kubelet_offer_rules, kubelet_quota_rules };
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
+        for (kubelet_rule *const *rule = lists[i]; *rule; rule++)
+            (*rule)(s, ret);
     findings_finalize(ret, false);
 }

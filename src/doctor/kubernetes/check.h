@@ -8,7 +8,7 @@
  *     … fill it in with gather.h …
  *     kubelet_check(&node, &found);
  *
- * To add a rule, write its function in check.c or check_cluster.c, add it to the list there, and
+ * To add a rule, write its function in one of the check*.c files, add it to the list there, and
  * add a node that triggers it to tests/unit/doctor/kubernetes/test_check.c.
  */
 #ifndef DIVVY_DOCTOR_KUBERNETES_CHECK_H
@@ -34,10 +34,12 @@ struct kubelet_node {
     bool theirs;           /* NVIDIA's device plugin is running */
     bool plugin, driver;   /* Divvy's device plugin or DRA driver is running */
     bool cut_after;        /* the plugin creates slices for pending pods */
+    char *mig_strategy;    /* from the plugin's option or variable; not from its file */
     size_t plugin_nodes;   /* how many nodes are labeled for the plugin; 0: unknown */
     char *labels;          /* of the node, as JSON */
     char *version;         /* kubelet version: "v1.34.3" */
     char *gates;           /* the API server's feature gates, in Prometheus format */
+    char *quotas;          /* begins with the ResourceQuotas of all namespaces, as JSON */
     struct inventory inv;
     char **unseen; /* descriptions of the facts that could not be collected */
 };

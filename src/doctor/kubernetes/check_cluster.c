@@ -5,23 +5,14 @@
 #include "base/cleanup.h"
 #include "base/macros.h"
 #include "doctor/kubernetes/rule_helpers.h"
-#include "base/parse/json_fields.h"
 
 #define OWN_LABEL "divvy/plugin"
 #define PLUGIN_LABEL "nvidia.com/gpu.deploy.device-plugin"
 #define MANAGER_LABEL "nvidia.com/gpu.deploy.mig-manager"
 
-/* The value of a label; "" where there is none. Caller frees. */
-static char *label(const struct kubelet_node *s, const char *name)
-{
-    auto_json json_t *all = s->labels ? json_loads(s->labels, 0, NULL) : NULL;
-    const char *value = json_string_value(json_object_get(all, name));
-    return text_dup(value ? value : "");
-}
-
 static void suggest_labels(const struct kubelet_node *s, struct finding *x)
 {
-    auto_free char *own = label(s, OWN_LABEL);
+    auto_free char *own = kubelet_label(s, OWN_LABEL);
     finding_next(
         x, "kubectl label --overwrite node %s " PLUGIN_LABEL "=divvy " MANAGER_LABEL "=divvy%s",
         s->node, text_same(own, "dra") ? "" : " " OWN_LABEL "=device");
@@ -31,7 +22,7 @@ static void suggest_labels(const struct kubelet_node *s, struct finding *x)
 
 static void two_plugins(const struct kubelet_node *s, struct findings *ret)
 {
-    auto_free char *value = label(s, PLUGIN_LABEL);
+    auto_free char *value = kubelet_label(s, PLUGIN_LABEL);
     if (!s->theirs || !kubelet_count_gpus(s))
         return;
     struct finding *x = kubelet_add_finding(
@@ -53,7 +44,7 @@ static void two_plugins(const struct kubelet_node *s, struct findings *ret)
 
 static void no_plugin(const struct kubelet_node *s, struct findings *ret)
 {
-    auto_free char *value = label(s, PLUGIN_LABEL), *own = label(s, OWN_LABEL);
+    auto_free char *value = kubelet_label(s, PLUGIN_LABEL), *own = kubelet_label(s, OWN_LABEL);
     if (s->plugin || s->driver || s->theirs || !kubelet_count_gpus(s))
         return;
     struct finding *x = kubelet_add_finding(ret, SEVERITY_TROUBLE, "no-plugin",
@@ -72,7 +63,7 @@ static void no_plugin(const struct kubelet_node *s, struct findings *ret)
 
 static void two_managers(const struct kubelet_node *s, struct findings *ret)
 {
-    auto_free char *value = label(s, MANAGER_LABEL);
+    auto_free char *value = kubelet_label(s, MANAGER_LABEL);
     if (strcmp(value, "true") != 0 || !kubelet_count_gpus(s) || s->theirs)
         return;
     struct finding *x =
@@ -92,8 +83,8 @@ static void cut_after_on_several_nodes(const struct kubelet_node *s, struct find
         "CUT_AFTER is meant for a single node, but %zu nodes run the device plugin",
         s->plugin_nodes);
     finding_why(x, "Nodes that use it race for each pod, and can partition GPUs needlessly or "
-                   "delay pods. Remove the setting, or move each node to the DRA driver as "
-                   "docs/admin/kubernetes-dra.md describes.");
+                   "delay pods. Remove the setting and apply layouts, or use the DRA driver; "
+                   "docs/admin/kubernetes.md compares the two.");
 }
 
 /* ---- cluster features ---- */
@@ -119,69 +110,53 @@ static bool is_off(const struct kubelet_node *s, const char *feature)
     return value && value[1 + strspn(value + 1, " ")] == '0';
 }
 
+/* Reports a feature gate that is off, with the consequence `without`. */
+static void check_gate(const struct kubelet_node *s, const char *id, const char *name,
+                       const char *without, struct findings *ret)
+{
+    if (!s->driver || !is_off(s, name))
+        return;
+    struct finding *x = kubelet_add_finding(ret, SEVERITY_NOTE, id, "%s is off: %s", name, without);
+    finding_why(x, "Add this option to kube-apiserver, kube-scheduler, kube-controller-manager and "
+                   "the kubelets:");
+    finding_next(x, "--feature-gates=%s=true", name);
+}
+
 static void gates(const struct kubelet_node *s, struct findings *ret)
 {
-    static const struct {
-        const char *id, *name, *without;
-    } all[] = {
-        { "gate-partitionable", "DRAPartitionableDevices",
-          "slices are not created on demand; only existing ones are offered" },
-        { "gate-extended", "DRAExtendedResource",
-          "pods that request nvidia.com/mig-… get nothing; only claims work" },
-        { "gate-taints", "DRADeviceTaints", "pods are also scheduled on unhealthy GPUs" },
-    };
-    for (size_t i = 0; s->driver && i < ARRAY_LEN(all); i++) {
-        if (!is_off(s, all[i].name))
-            continue;
-        struct finding *x = kubelet_add_finding(ret, SEVERITY_NOTE, all[i].id, "%s is off: %s",
-                                                all[i].name, all[i].without);
-        finding_why(x, "Add this option to kube-apiserver, kube-scheduler, "
-                       "kube-controller-manager and the kubelets:");
-        finding_next(x, "--feature-gates=%s=true", all[i].name);
-    }
+    check_gate(s, "gate-partitionable", "DRAPartitionableDevices",
+               "slices are not created on demand; only existing ones are offered", ret);
+    if (!kubelet_is_older(s->version, 1, 35))
+        check_gate(s, "gate-extended", "DRAExtendedResource",
+                   "pods that request nvidia.com/mig-… get nothing; only claims work", ret);
+    check_gate(s, "gate-taints", "DRADeviceTaints", "pods are also scheduled on unhealthy GPUs",
+               ret);
 }
 
 /*
- * Before 1.35 a resource that the node lists, even as 0, is never left to DRA (kubernetes#133784).
- * The remedy also removes shares, which DRA does not serve: a kubelet without its checkpoint would
- * offer them again, and start their pods without a GPU.
+ * Before 1.35, a finished pod keeps the device that it requested by name (kubernetes#134312), and a
+ * resource that the node lists, even as 0, is never left to DRA (kubernetes#133784).
  */
-static void stale_resources(const struct kubelet_node *s, struct findings *ret)
+static void names_under_dra(const struct kubelet_node *s, struct findings *ret)
 {
-    if (!s->driver || s->theirs || !s->allocatable || !kubelet_is_older(s->version, 1, 35) ||
-        is_off(s, "DRAExtendedResource"))
+    if (!s->driver || !kubelet_is_older(s->version, 1, 35))
         return;
-    auto_json json_t *all = json_loads(s->allocatable, 0, NULL);
-    auto_json json_t *stale = json_object();
-    const char *name, *blocked = NULL;
-    json_t *count;
-    json_object_foreach(all, name, count)
-    {
-        bool gpu = strcmp(name, "nvidia.com/gpu") == 0 || text_starts(name, "nvidia.com/mig-");
-        bool share = strcmp(name, "nvidia.com/gpu.shared") == 0 || text_starts(name, "divvy/gpu-");
-        if ((!gpu && !share) || strchr(name, '\'') || !text_same(json_string_value(count), "0"))
-            continue;
-        json_put(stale, name, json_null());
-        if (gpu && !blocked)
-            blocked = name;
-    }
-    if (!blocked)
-        return;
-    auto_free char *patch = json_dumps(stale, JSON_COMPACT);
+    bool claims_only = is_off(s, "DRAExtendedResource");
     struct finding *x = kubelet_add_finding(
-        ret, SEVERITY_TROUBLE, "stale-resources",
-        "pods that request %s stay pending: a former device plugin left it at 0", blocked);
-    finding_why(x, "Before Kubernetes 1.35, DRA does not serve a resource that the node lists. Use "
-                   "claims, or keep the node drained while you remove the old resources:");
-    finding_next(x, "sudo rm /var/lib/kubelet/device-plugins/kubelet_internal_checkpoint");
-    finding_next(x, "sudo systemctl restart kubelet");
-    finding_next(x,
-                 "kubectl patch node %s --subresource=status --type=merge -p "
-                 "'{\"status\":{\"capacity\":%s,\"allocatable\":%s}}'",
-                 s->node, patch, patch);
+        ret, claims_only ? SEVERITY_ADVICE : SEVERITY_TROUBLE, "dra-resource-names",
+        "with DRA, pods that request nvidia.com/… need Kubernetes 1.35, but the kubelet is %s",
+        s->version);
+    if (claims_only) {
+        finding_why(x, "Claims work. For other pods, upgrade Kubernetes or use the device plugin.");
+        return;
+    }
+    finding_why(x, "Such pods keep their GPUs after they finish, and stay pending on a node that "
+                   "has had a device plugin. Upgrade Kubernetes, or use the device plugin. To use "
+                   "only claims, set this option on the control plane and the kubelets:");
+    finding_next(x, "--feature-gates=DRAExtendedResource=false");
 }
 
 kubelet_rule *const kubelet_cluster_rules[] = { two_plugins,     no_plugin,
                                                 two_managers,    cut_after_on_several_nodes,
                                                 old_kubelet,     gates,
-                                                stale_resources, NULL };
+                                                names_under_dra, NULL };

@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -200,17 +201,17 @@ static bool uses_wrong_root(const struct kubelet_node *s, const struct processes
     return used.st_dev != wanted.st_dev || used.st_ino != wanted.st_ino;
 }
 
-static bool uses_cut_after(const struct kubelet_node *s, const struct processes *f)
+/* The device plugin's option, or else its variable. NULL if it has neither. Caller frees. */
+static char *plugin_setting(const struct kubelet_node *s, const struct processes *f,
+                            const char *name, const char *variable)
 {
     size_t len = 0, env_len = 0;
     if (!s->plugin)
-        return false;
+        return NULL;
     auto_free char *words = read_of(f->plugin_pid, "cmdline", &len);
     auto_free char *env = read_of(f->plugin_pid, "environ", &env_len);
-    const char *seconds = option(words, len, "--cut-after");
-    if (!seconds)
-        seconds = option(env, env_len, "CUT_AFTER");
-    return seconds && strtol(seconds, NULL, 10) > 0;
+    const char *value = option(words, len, name);
+    return text_dup(value ? value : option(env, env_len, variable));
 }
 
 /* ---- the runtime ---- */
@@ -306,6 +307,30 @@ static size_t count_nodes(const char *selector, char *kubeconfig)
     return count;
 }
 
+/* NULL if kubectl fails. The list can be longer than the output that subprocess_run keeps. */
+static char *list_quotas(char *kubeconfig)
+{
+    char *command[] = { (char *)"kubectl",
+                        (char *)"--request-timeout=5s",
+                        (char *)"get",
+                        (char *)"resourcequotas",
+                        (char *)"--all-namespaces",
+                        (char *)"--output=json",
+                        kubeconfig,
+                        NULL };
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    auto_close int fd = memfd_create("quotas", MFD_CLOEXEC);
+    struct subprocess r = {
+        .argv = command, .limit_us = TIMEOUT_US, .tied = true, .swept = true, .stdout_fd = &fd
+    };
+    if (fd < 0 || subprocess_run(&r, &end, NULL) < 0 || end.status != 0 ||
+        lseek(fd, 0, SEEK_SET) < 0)
+        return NULL;
+    auto_free char *path = text_fmt("/proc/self/fd/%d", fd);
+    char *text = NULL;
+    return file_read(AT_FDCWD, path, INPUT_MAX, &text, NULL, NULL) < 0 ? NULL : text;
+}
+
 static void query_cluster(struct kubelet_node *s)
 {
     auto_free char *file = find_kubeconfig();
@@ -344,6 +369,7 @@ static void query_cluster(struct kubelet_node *s)
                           count_nodes("!divvy/plugin,nvidia.com/gpu.deploy.device-plugin=divvy",
                                       file ? with : NULL);
     s->gates = s->driver ? run_for_output(gates) : NULL;
+    s->quotas = list_quotas(file ? with : NULL);
 }
 
 static int read_cluster(const char *input, struct kubelet_node *s, struct err *e)
@@ -371,6 +397,7 @@ static int read_cluster(const char *input, struct kubelet_node *s, struct err *e
     s->labels = json_dumps(labels, 0);
     s->allocatable = json_dumps(allocatable, 0);
     s->gates = text_dup(strstr(text + end.position, "kubernetes_feature_enabled"));
+    s->quotas = text_dup(strstr(text + end.position, "\n{")); /* no metric begins like that */
     return 0;
 }
 
@@ -403,7 +430,9 @@ int kubelet_node_gather(const struct kubelet_options *place, struct kubelet_node
     find_cdi_file(ret, "/", "/run/cdi");
     find_cdi_file(ret, "/", "/etc/cdi");
     ret->wrong_root = uses_wrong_root(ret, &f);
-    ret->cut_after = uses_cut_after(ret, &f);
+    auto_free char *cut_after = plugin_setting(ret, &f, "--cut-after", "CUT_AFTER");
+    ret->cut_after = cut_after && strtol(cut_after, NULL, 10) > 0;
+    ret->mig_strategy = plugin_setting(ret, &f, "--mig-strategy", "MIG_STRATEGY");
     int r = place->input ? read_cluster(place->input, ret, e) : 0;
     if (r < 0)
         return r;
@@ -411,6 +440,8 @@ int kubelet_node_gather(const struct kubelet_options *place, struct kubelet_node
         query_cluster(ret);
     if (ret->driver && ret->labels && !ret->gates)
         strv_add(&ret->unseen, "the feature gates, which 'kubectl get --raw /metrics' lists");
+    if (ret->labels && !ret->quotas)
+        strv_add(&ret->unseen, "the quotas, which 'kubectl get resourcequotas -A -o json' lists");
     if (!ret->runtime_config)
         strv_add(&ret->unseen, "the settings of the container runtime; root may read them");
     if (!ret->labels) {

@@ -5,8 +5,8 @@
  *     r = kubelet_node_gather(&(struct kubelet_options){ .dir = "/var/lib/kubelet" }, &s, e);
  *
  * It reads files and the process list, and runs the container runtime and kubectl to get the
- * runtime's settings and the node object. It changes nothing. Facts that cannot be collected stay
- * unknown. The caller fills in the GPUs (`inv`).
+ * runtime's settings, the node object and the quotas. It changes nothing. Facts that cannot be
+ * collected stay unknown. The caller fills in the GPUs (`inv`).
  */
 #ifndef DIVVY_DOCTOR_KUBERNETES_GATHER_H
 #define DIVVY_DOCTOR_KUBERNETES_GATHER_H
@@ -18,7 +18,8 @@ struct kubelet_options {
     const char *node; /* node name; NULL: NODE_NAME, the kubelet's, or the host name */
     const char *root; /* Divvy's root directory; NULL: "/" */
     /*
-     * Read instead of running kubectl: the node as JSON, then the API server's metrics. "-": stdin
+     * Read instead of running kubectl: the node as JSON, then the API server's metrics and the list
+     * of ResourceQuotas as JSON, in either order. "-": stdin
      */
     const char *input;
 };

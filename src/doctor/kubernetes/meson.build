@@ -1,6 +1,8 @@
 doctor_kubernetes = static_library('doctor_kubernetes',
   'check.c',
   'check_cluster.c',
+  'check_offers.c',
+  'check_quotas.c',
   'gather.c',
   dependencies: jansson_dep,
   kwargs: module)

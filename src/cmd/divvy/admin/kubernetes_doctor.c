@@ -10,7 +10,8 @@
 static const char doc[] =
     "Commands for a Kubernetes node.\v  check    find out why pods on this node cannot use its "
     "GPUs\n\ncheck examines the GPUs, the container runtime and its CDI settings, the device "
-    "plugins on this node and, with kubectl, the node's labels and the cluster's feature gates. "
+    "plugins on this node and, with kubectl, the node's labels and the cluster's feature gates and "
+    "quotas. "
     "Each finding includes the lines or commands that fix it.\n\nExit status of check: 0 nothing "
     "found or only advice, 10 other findings.";
 
@@ -29,7 +30,8 @@ int subcommand_kubernetes(struct session *s, int argc, char **argv)
         { "input", 'i', "FILE",
           "without kubectl, as in a pod: a file with the output of 'kubectl get node NAME -o "
           "json', "
-          "then of 'kubectl get --raw /metrics'; - is standard input",
+          "then of 'kubectl get --raw /metrics' and 'kubectl get resourcequotas -A -o json'; - is "
+          "standard input",
           OPTION_TEXT(&place.input) },
         { 0 },
     };

@@ -27,6 +27,7 @@ struct change {
     "kubernetes_feature_enabled{name=\"DRAPartitionableDevices\",stage=\"ALPHA\"} 1\n"             \
     "kubernetes_feature_enabled{name=\"DRAExtendedResource\",stage=\"ALPHA\"} 1\n"                 \
     "kubernetes_feature_enabled{name=\"DRADeviceTaints\",stage=\"ALPHA\"} 1\n"
+#define NO_NAMES "kubernetes_feature_enabled{name=\"DRAExtendedResource\",stage=\"ALPHA\"} 0\n"
 
 static void set(char **place, const char *value)
 {
@@ -50,6 +51,7 @@ static void change(struct kubelet_node *s, const char *field, const char *value)
         { "allocatable", offsetof(struct kubelet_node, allocatable) },
         { "labels", offsetof(struct kubelet_node, labels) },
         { "gates", offsetof(struct kubelet_node, gates) },
+        { "mig_strategy", offsetof(struct kubelet_node, mig_strategy) },
     };
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         if (strcmp(texts[i].name, field) == 0)
@@ -86,7 +88,7 @@ static void make(struct kubelet_node *s)
                                 .plugin = true,
                                 .labels = text_dup("{\"nvidia.com/gpu.deploy.device-plugin\":"
                                                    "\"divvy\"}"),
-                                .version = text_dup("v1.34.3"),
+                                .version = text_dup("v1.35.0"),
                                 .gates = text_dup(GATES) };
     inventory_add(&s->inv, gpu_model_a100_80())->pool = POOL_KUBERNETES;
 }
@@ -104,8 +106,8 @@ static void test_on_a_healthy_node_nothing_is_found(void **state)
         { { "cut_after", "" }, { "plugin_nodes", "1" } },
         { { "node", "" }, { "plugin_nodes", "2" } },
         { { "root_dir", "/data/kubelet" }, { "allocatable", "{\"nvidia.com/gpu\":\"0\"}" } },
-        { { "driver", "" }, { "allocatable", "{\"hugepages-1Gi\":\"0\"}" } },
-        { { "driver", "" }, { "allocatable", "{\"divvy/gpu-6gb\":\"0\"}" } },
+        { { "driver", "" }, { "allocatable", "{\"nvidia.com/gpu\":\"0\"}" } },
+        { { "version", "v1.34.3" }, { "mig_strategy", "single" } },
     };
     (void)state;
     for (size_t i = 0; i < sizeof fine / sizeof *fine; i++) {
@@ -138,9 +140,13 @@ static const struct {
       "kubelet-root",
       "--kubelet /data/kubelet" },
     { { "driver", "" },
-      { "allocatable", "{\"nvidia.com/gpu\":\"0\"}" },
-      "stale-resources",
-      "kubectl patch node gpu01" },
+      { "version", "v1.34.3" },
+      "dra-resource-names",
+      "--feature-gates=DRAExtendedResource=false" },
+    { { "driver", "" },
+      { "gates", NO_NAMES },
+      "gate-extended",
+      "--feature-gates=DRAExtendedResource=true" },
     { { "runtime_config", "" },
       { "runtime_file", "/k3s/agent/etc/containerd/config.toml" },
       "cdi-off",
@@ -219,22 +225,63 @@ static void test_each_fault_is_found_and_has_its_remedy(void **state)
     }
 }
 
-static void test_stale_shares_are_removed_with_stale_gpus(void **state)
+static void test_claims_alone_need_no_action_on_an_older_kubernetes(void **state)
 {
     (void)state;
     AUTO(kubelet_node) struct kubelet_node s = { 0 };
     AUTO(findings) struct findings found = FINDINGS_INIT;
     make(&s);
     change(&s, "driver", "");
-    change(&s, "allocatable",
-           "{\"divvy/gpu-6gb\":\"0\",\"hugepages-1Gi\":\"0\",\"nvidia.com/gpu\":\"0\","
-           "\"nvidia.com/gpu.shared\":\"0\"}");
+    change(&s, "version", "v1.34.3");
+    change(&s, "gates", NO_NAMES);
     kubelet_check(&s, &found);
     assert_int_equal(found.count, 1);
-    assert_true(text_starts(found.list[0].what, "pods that request nvidia.com/gpu stay"));
-    assert_non_null(strstr(found.list[0].next[2],
-                           "\"capacity\":{\"divvy/gpu-6gb\":null,\"nvidia.com/gpu\":null,"
-                           "\"nvidia.com/gpu.shared\":null}"));
+    assert_non_null(strstr(found.list[0].what, "1.35"));
+    assert_false(findings_need_action(&found));
+}
+
+#define QUOTA(labels, hard)                                                                        \
+    "{\"metadata\":{\"namespace\":\"team\",\"labels\":{" labels "}},\"spec\":{\"hard\":{" hard "}" \
+                                                                                               "}" \
+                                                                                               "}"
+#define GPU_LIMIT "\"requests.nvidia.com/gpu\":\"1\""
+#define SLICE_LIMIT "\"requests.nvidia.com/mig-1g.10gb\":\"0\""
+
+static void test_a_quota_must_list_all_that_the_node_can_give(void **state)
+{
+    static const struct {
+        const char *node, *version, *quotas;
+        const char *lacks; /* NULL: the quota holds */
+    } cases[] = {
+        { "", "v1.35.0", QUOTA("", GPU_LIMIT), "lacks requests.nvidia.com/mig-1g.10gb. " },
+        { "", "v1.35.0", QUOTA("", SLICE_LIMIT), "lacks requests.nvidia.com/gpu. " },
+        { "", "v1.35.0", QUOTA("", GPU_LIMIT) "," QUOTA("", SLICE_LIMIT), NULL },
+        { "", "v1.35.0", QUOTA("", "\"requests.cpu\":\"1\"") ",{}", NULL },
+        { "", "v1.35.0", QUOTA("\"divvy/unlisted-devices\":\"deny\"", GPU_LIMIT), NULL },
+        { "cut_after", "v1.35.0", QUOTA("", GPU_LIMIT "," SLICE_LIMIT), "mig-1g.10gb.me" },
+        { "driver", "v1.35.0", QUOTA("", GPU_LIMIT), "lacks divvy-mig-1g.10gb.deviceclass" },
+        { "driver", "v1.35.0", QUOTA("", GPU_LIMIT), "divvy-mig.deviceclass" },
+        { "driver", "v1.34.3", QUOTA("", GPU_LIMIT), "lacks divvy-gpu.deviceclass" },
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        AUTO(kubelet_node) struct kubelet_node s = { 0 };
+        AUTO(findings) struct findings found = FINDINGS_INIT;
+        const char *why = "";
+        make(&s);
+        change(&s, cases[i].node, "");
+        change(&s, "version", cases[i].version);
+        change(&s, "allocatable",
+               "{\"cpu\":\"8\",\"nvidia.com/gpu\":\"1\",\"nvidia.com/mig-1g.10gb\":\"7\","
+               "\"nvidia.com/mig-2g.20gb\":\"0\"}");
+        s.quotas = text_fmt("{\"items\":[%s]}\n# metrics", cases[i].quotas);
+        kubelet_check(&s, &found);
+        for (size_t k = 0; k < found.count; k++)
+            if (text_same(found.list[k].id, "quota-escaped"))
+                why = found.list[k].why;
+        if (cases[i].lacks ? !strstr(why, cases[i].lacks) : why[0] != '\0')
+            fail_msg("%zu: '%s'", i, why);
+    }
 }
 
 static void test_a_truncated_mps_reason_refers_to_the_log(void **state)
@@ -258,7 +305,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_on_a_healthy_node_nothing_is_found),
-        cmocka_unit_test(test_stale_shares_are_removed_with_stale_gpus),
+        cmocka_unit_test(test_claims_alone_need_no_action_on_an_older_kubernetes),
+        cmocka_unit_test(test_a_quota_must_list_all_that_the_node_can_give),
         cmocka_unit_test(test_a_truncated_mps_reason_refers_to_the_log),
         cmocka_unit_test(test_each_fault_is_found_and_has_its_remedy),
     };

@@ -1,0 +1,76 @@
+"""`divvy kubernetes check` on a node that works, but withholds devices or lets a quota be exceeded."""
+
+import json
+
+import pytest
+
+import harness
+import host
+
+NODE = {
+    "metadata": {"name": "gpu01", "labels": {"nvidia.com/mig.strategy": "single"}},
+    "status": {"allocatable": {"nvidia.com/gpu": "2"}, "nodeInfo": {"kubeletVersion": "v1.35.0"}},
+}
+
+
+@pytest.fixture
+def check(box):
+    """Runs the check as the child of a mock plugin. gpu0 has slices of another manager, and gpu1 is whole."""
+    host.require("PID namespaces")  # the check would find the plugins of other tests
+    box.machine.up("a100-80gb:2")
+    for profile in ("3g.40gb", "1g.10gb", "1g.10gb"):
+        box.divvy.run("slice", "create", "--yes", "gpu0", profile, env={"DIVVY_ROOT": str(box.folder / "earlier")})
+    box.divvy.configure("gpus: {default: {pool: kubernetes}}\ncdi: on\n")
+    box.divvy.start()
+
+    def run(plugin, *options, **env):
+        mock = box.folder / plugin
+        mock.write_text('#!/bin/sh\n"$@" || true\n')
+        mock.chmod(0o755)
+        done = harness.run(
+            *("unshare", "--pid", "--fork", "--mount-proc", mock, box.divvy.client, "--json", "kubernetes", "check"),
+            *("--kubelet", box.folder, "--node", "gpu01", *options),
+            env={**box.divvy.env, "PATH": f"{box.folder}:{box.divvy.env['PATH']}", **env},
+        )
+        return {finding["id"]: finding for finding in json.loads(done.stdout)["findings"]}
+
+    return run
+
+
+def as_input(box, *objects):
+    (box.folder / "input").write_text("\n# metrics\n".join(map(json.dumps, objects)))
+    return "--input", box.folder / "input"
+
+
+def test_single_names_the_omitted_devices(box, check):
+    found = check("divvy-device-plugin", *as_input(box, NODE))
+    assert found["single-omits"]["what"].endswith(": 3g.40gb (1), whole GPUs (1)")
+    assert "single-omits" not in check("divvy-device-plugin", *as_input(box, NODE), MIG_STRATEGY="mixed")
+
+
+def test_old_slices_are_reported_while_they_block_slices_on_demand(box, check):
+    def finding(plugin, **env):
+        return check(plugin, *as_input(box, NODE), **env).get("old-slices")
+
+    box.divvy.run("mode", "gpu0", "slices")
+    assert not finding("divvy-device-plugin")
+    (command,) = finding("divvy-device-plugin", CUT_AFTER="60")["next"]
+    box.divvy.run(*command.removeprefix("sudo divvy ").split())
+    assert not finding("divvy-device-plugin", CUT_AFTER="60")
+    assert "kubelet" in finding("divvy-dra-driver")["why"]  # this mock never asks it
+
+
+def test_quotas_come_from_the_input_or_from_kubectl(box, check):
+    def quota(namespace, resource):
+        return {"metadata": {"namespace": namespace}, "spec": {"hard": {f"requests.{resource}": "1"}}}
+
+    quotas = {"items": [*(quota(f"cpu-{i}", "cpu") for i in range(2000)), quota("vision", "nvidia.com/gpu")]}
+    (box.folder / "quotas").write_text(json.dumps(quotas))
+    (box.folder / "kubectl").write_text(
+        f"#!/bin/sh\ncase $* in *resourcequotas*) cat '{box.folder}/quotas';; *) printf 'v1.35.0\\n{{}}';; esac\n"
+    )
+    (box.folder / "kubectl").chmod(0o755)
+    for options in as_input(box, NODE, quotas), ():
+        finding = check("divvy-dra-driver", *options)["quota-escaped"]
+        assert "divvy-mig-7g.80gb" in finding["why"]
+        assert finding["next"] == ["kubectl -n vision describe resourcequotas"]
