@@ -1,5 +1,6 @@
-# Attaches the wheel, the archive and the Debian packages to the release of a tag.
-# It also publishes the wheel to PyPI, if the repository is set up as CONTRIBUTING.md says.
+# Attaches the wheel, the archive, the Debian packages, the image and the Helm chart to the release
+# of a tag. It also publishes the wheel to PyPI, and the image and the chart to a container registry,
+# if the repository is set up as CONTRIBUTING.md says.
 # A run that is started by hand builds and tests the packages, and publishes nothing.
 name: release
 
@@ -66,9 +67,50 @@ jobs:
           path: build/package/*.deb
           if-no-files-found: error
 
-  # Only this job and the next can write, and they run no code from the repository.
+  image:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    container:
+      image: debian:13
+      options: --privileged
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: scripts/prepare package && apt-get install -y mmdebstrap buildah
+      - run: scripts/image --out build/image/divvy-image.tar
+      - uses: actions/upload-artifact@v6
+        with:
+          name: kubernetes-image
+          path: build/image/divvy-image.tar
+          if-no-files-found: error
+
+  chart:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    env:
+      REGISTRY: ${{ vars.PUBLISH_TO_REGISTRY }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Make the published image the default
+        if: env.REGISTRY != ''
+        run: sed -i "s|localhost/divvy|$REGISTRY/${GITHUB_REPOSITORY_OWNER,,}/divvy|" dist/kubernetes/chart/values.yaml
+      - run: helm lint --strict dist/kubernetes/chart && helm package dist/kubernetes/chart
+      - name: Check that the tag is the version of the chart and of its image
+        if: github.ref_type == 'tag'
+        run: |
+          helm show chart "divvy-${GITHUB_REF_NAME#v}.tgz" | grep -Fx "appVersion: ${GITHUB_REF_NAME#v}"
+      - uses: actions/upload-artifact@v6
+        with:
+          name: kubernetes-chart
+          path: divvy-*.tgz
+          if-no-files-found: error
+
+  # Only this job and those below can write, and they run no code from the repository.
   attach:
-    needs: [portable, deb]
+    needs: [portable, deb, image, chart]
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     timeout-minutes: 10
@@ -81,7 +123,7 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           merge-multiple: true
-      - run: sha256sum -- *.whl *.tar.gz *.deb >SHA256SUMS
+      - run: sha256sum -- *.whl *.tar.gz *.deb *.tar *.tgz >SHA256SUMS
       # An immutable release accepts no files after it is published, so it is created with its files.
       - run: |
           if gh release view "$GITHUB_REF_NAME"; then
@@ -89,6 +131,29 @@ jobs:
           else
             gh release create "$GITHUB_REF_NAME" --verify-tag --notes '' ./*
           fi
+
+  registry:
+    needs: attach
+    if: vars.PUBLISH_TO_REGISTRY != ''
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      packages: write
+    env:
+      REGISTRY: ${{ vars.PUBLISH_TO_REGISTRY }}
+      TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: kubernetes-*
+          merge-multiple: true
+      # The image comes first, because the chart refers to it.
+      - run: |
+          owner=$REGISTRY/${GITHUB_REPOSITORY_OWNER,,}
+          skopeo login --username "$GITHUB_ACTOR" --password-stdin "$REGISTRY" <<<"$TOKEN"
+          skopeo copy oci-archive:divvy-image.tar "docker://$owner/divvy:${GITHUB_REF_NAME#v}"
+          helm registry login --username "$GITHUB_ACTOR" --password-stdin "$REGISTRY" <<<"$TOKEN"
+          helm push divvy-*.tgz "oci://$owner/charts"
 
   pypi:
     needs: attach
