@@ -49,6 +49,12 @@ def has_claims() -> bool:
     return bool(path) and "v1.33" not in run("kubelet", "--version", env={**os.environ, "PATH": path}).stdout
 
 
+def has_names_under_dra() -> bool:
+    """Can pods request nvidia.com/… from a DRA driver? In 1.34, a finished pod keeps such a device."""
+    path = os.environ.get("KUBERNETES_PROGRAMS", "")
+    return has_claims() and "v1.34" not in run("kubelet", "--version", env={**os.environ, "PATH": path}).stdout
+
+
 def hierarchies() -> "list[pathlib.Path]":
     """All in one folder, or a folder for each controller (version 1)."""
     return [GROUPS] if (GROUPS / "cgroup.controllers").exists() else [one for one in GROUPS.iterdir() if one.is_dir()]

@@ -28,7 +28,7 @@ def add_program(root, program, directory):
         shutil.copy(source, path)
 
 
-def write(path, name, programs, boards=False):
+def write(path, name, programs, boards=None):
     """An image with busybox and `programs`, which maps each to its directory."""
     layer = io.BytesIO()
     with tempfile.TemporaryDirectory() as directory, tarfile.open(fileobj=layer, mode="w") as tar:
@@ -44,7 +44,7 @@ def write(path, name, programs, boards=False):
         (root / "var/run").symlink_to("/run")
         harness.run("/sbin/ldconfig", "-r", root)
         if boards:
-            tar.add(harness.SOURCE / "boards", "usr/local/share/divvy/boards")
+            tar.add(boards, "usr/local/share/divvy/boards")
         for entry in root.iterdir():
             tar.add(entry, entry.name)
     config = {"architecture": "amd64", "os": "linux", "config": {"Env": ["PATH=/bin"], "Cmd": ["/bin/sleep", "3600"]},
@@ -64,14 +64,15 @@ def write_probe(path):
     return write(path, PROBE, {harness.PROGRAMS / "divvy-probe": "/bin", "/sbin/ldconfig": "/bin"})
 
 
-def write_divvy(path):
-    built = [*harness.PROGRAMS.glob("divvy*"), *(harness.PROGRAMS.parent / "plugins/kubernetes").rglob("divvy-*")]
+def write_divvy(path, build=harness.BUILD, boards=harness.SOURCE / "boards", tag=None):
+    """The tag is the programs' version by default."""
+    built = [*(build / "src").glob("divvy*"), *(build / "plugins/kubernetes").rglob("divvy-*")]
     programs = {program: "/bin" for program in built if program.is_file()}
-    programs[harness.PROGRAMS / "divvy-cdi-hook"] = "/usr/libexec/divvy"
-    for library in (harness.PROGRAMS / "shim").glob("*.so.1"):
+    programs[build / "src/divvy-cdi-hook"] = "/usr/libexec/divvy"
+    for library in (build / "src/shim").glob("*.so.1"):
         programs[library] = f"/usr/lib/{platform.machine()}-linux-gnu/divvy/shim"
-    version = harness.run(harness.PROGRAMS / "divvyd", "--version").stdout.split()[1]
-    return write(path, f"localhost/divvy:{version}", programs, boards=True)
+    tag = tag or harness.run(build / "src/divvyd", "--version").stdout.split()[1]
+    return write(path, f"localhost/divvy:{tag}", programs, boards)
 
 
 if __name__ == "__main__":

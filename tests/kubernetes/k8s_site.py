@@ -35,10 +35,10 @@ def guide_block(words):
 
 
 class Site:
-    def __init__(self, cluster):
+    def __init__(self, cluster, *sim_options):
         self.cluster, self.home, self.metrics_port = cluster, cluster.folder / "home", free_port()
         self.created, self.finished, self.active = 0, 0, set()
-        self.machine = harness.Machine(cluster.folder / "sim").up("a100-80gb:2")
+        self.machine = harness.Machine(cluster.folder / "sim").up(*sim_options, "a100-80gb:2")
         self.install_driver()
         self.write_values()
         (self.home / "dist").symlink_to(harness.SOURCE / "dist")
@@ -91,6 +91,10 @@ class Site:
 
     def follow(self, words, **more):
         return self.shell(guide_block(words), **more)
+
+    def driver_can_be_unloaded(self):
+        """Reloads the simulated driver, which fails while a process has a GPU open."""
+        return self.machine.sim("reload", check=False).returncode == 0
 
     def connect(self):
         return http.client.HTTPSConnection("127.0.0.1", self.cluster.api, context=ssl._create_unverified_context(), timeout=PATIENCE)
@@ -152,6 +156,10 @@ class Site:
                 self.request("DELETE", f"{PODS}/{name}")
                 self.active.remove(name)
                 self.finished += 1
+
+    def run_pod(self, name, resource):
+        self.create(name, resource)
+        self.cluster.wait(lambda: self.collect() or name not in self.active, f"{name} finishes", 120)
 
     def keep_busy(self):
         """Keeps six short pods in flight: plain ones, with an init container, and with a sidecar."""

@@ -9,8 +9,7 @@ import tempfile
 import pytest
 import yaml
 
-import harness
-from cluster import GATES, NODE, Cluster, has_claims, hierarchies
+from cluster import GATES, NODE, Cluster, has_claims, has_names_under_dra, hierarchies
 from k8s_site import GPU, KUBELET_ROOT, MEDIUM, SMALL, Site, guide_block
 
 pytestmark = pytest.mark.skipif("DIVVY_IMAGE" not in os.environ, reason="tests/long/kubernetes starts this")
@@ -154,23 +153,37 @@ def test_the_plugin_warns_of_cut_after_on_a_second_node(site):
     kubectl("-n", "divvy", "delete", "pod", "--force", "--field-selector=spec.nodeName!=" + NODE)
 
 
-@pytest.mark.skipif(not has_claims(), reason="DRA needs Kubernetes 1.34")
-def test_the_check_leads_from_the_plugin_to_dra(site):
+def test_the_guide_releases_a_hosts_driver(site):
     site.cluster.delete("--all")
     site.active.clear()
+    site.cluster.wait(lambda: site.shell("kubectl -n divvy exec $POD -- divvy status --wait 1m"), "divvyd answers")
+    assert not site.driver_can_be_unloaded()
+    site.follow("maintenance begin")
+    assert site.driver_can_be_unloaded()
+    site.follow("maintenance end")
+    site.run_pod("after-upgrade", SMALL)
+
+
+def test_the_operator_can_unload_the_driver_of_a_paused_node(site):
+    site.cluster.kubectl("label", "--overwrite", "node", NODE, "nvidia.com/gpu.deploy.device-plugin=divvy_paused-for-driver-upgrade")
+    wait_for(site)
+    assert site.driver_can_be_unloaded()
+    start_plugin(site)
+    site.run_pod("after-pause", SMALL)
+
+
+@pytest.mark.skipif(not has_claims(), reason="DRA needs Kubernetes 1.34")
+def test_the_guide_leads_from_the_plugin_to_dra(site):
     site.follow("device-plugin=divvy-dra")
     wait_for(site, "divvyd", "divvy-dra-driver", "divvy-exporter")
     site.follow("divvy lease end")
+    site.follow("divvy mode all auto")
     site.follow("--device-classes")
-    site.cluster.wait(lambda: all(site.cluster.offers(name) == 0 for name in (GPU, SMALL, MEDIUM)), "the old resources are 0")
-    site.create("by-dra", GPU)
-    remove, restart, patch = re.findall(r"^ +(?:sudo )?((?:rm|systemctl|kubectl) .*)", site.follow("--input -", status=10), re.M)
-    assert site.phase("by-dra") == "Pending" and restart == "systemctl restart kubelet"
-    harness.run(*site.cluster.inside(*remove.split()))
-    site.cluster.restart("kubelet")
-    site.shell(patch)
-    site.cluster.wait(lambda: site.collect() or not site.active, "the pod finishes", 120)
-    site.follow("--input -")
+    if has_names_under_dra():
+        site.run_pod("by-dra", GPU)
+        site.follow("--input -")
+    else:
+        assert "need Kubernetes 1.35" in site.follow("--input -", status=10)
 
 
 @pytest.mark.skipif(not has_claims(), reason="DRA needs Kubernetes 1.34")
