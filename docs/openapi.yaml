@@ -289,6 +289,24 @@ paths:
           description: The change is committed
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
+  /v1/leases/defer:
+    post:
+      operationId: deferLease
+      summary: Keep a waiting lease from being granted for 45 seconds, so that its job can be requeued before it starts
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/LeaseKey"}}}
+      responses:
+        "200":
+          description: The lease keeps its place. A restart of divvyd ends the deferral.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [deferred]
+                properties:
+                  deferred: {type: boolean, description: "False if there is no such lease, or its job may start or has started"}
+        default: {$ref: "#/components/responses/Error"}
   /v1/offers:
     post:
       operationId: offerParts

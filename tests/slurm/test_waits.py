@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from harness import PATIENCE, until
+from harness import PATIENCE, until, write_program
 from probe import PROBE, hold
 
 pytestmark = pytest.mark.parametrize("node", [("slices", "slices")], indirect=True, ids=["two partitioned"])
@@ -35,11 +35,46 @@ def test_why_says_what_it_waits_for(node, halves):
     assert field(node, job, "admin_comment") in ("", "(null)")
 
 
-def test_no_job_enters_a_reservation(node, halves):
+def reserve_in_an_hour(node):
     hour = 3600
     begins = int(time.time()) + hour + 50
     start = time.strftime("%FT%T", time.localtime(begins))
     node.run("scontrol", "create", "reservation", f"starttime={start}", "duration=120", "users=daemon", "nodes=ALL")
+
+
+def before_requeue(node, lines):
+    """Makes `scontrol requeue` run these lines first."""
+    wrapper = node.dir / "log/scontrol"
+    write_program(wrapper, f'#!/bin/sh\nif [ "$1" = requeue ]; then {lines}; fi\nexec /run/real/scontrol "$@"\n')
+    node.run("install", "-D", "/usr/bin/scontrol", "/run/real/scontrol")
+    node.run("mount", "--bind", wrapper, "/usr/bin/scontrol")
+
+
+def test_a_slice_that_is_free_during_the_requeue_does_not_start_the_script(node, halves):
+    ran = node.out / "ran"
+    before_requeue(node, f"scancel {halves[0]}; sleep 10")
+    reserve_in_an_hour(node)
+    job = node.submit(f"touch '{ran}'; sleep 600", "--slice=7g.80gb", "--time=60")
+    until(
+        lambda: (node.restarts()[job], node.jobs()[job]) == (1, "PENDING"),
+        "it is requeued",
+        patience=30 + PATIENCE,
+        every=0.5,
+    )
+    assert node.jobs()[halves[0]] == "CANCELLED" and not ran.exists()
+
+
+def test_a_job_whose_requeue_fails_keeps_its_time(node, halves):
+    before_requeue(node, "exit 1")
+    job = node.submit(PROBE, "--slice=7g.80gb", "--time=1")
+    until(lambda: field(node, job, "TimeLimit") == "3:00", "it waits longer", patience=80 + PATIENCE, every=1)
+    node.run("scancel", halves[0])
+    until(lambda: node.jobs()[job] == "COMPLETED", "it has run", patience=60 + PATIENCE, every=1)
+    assert node.restarts()[job] == 0
+
+
+def test_no_job_enters_a_reservation(node, halves):
+    reserve_in_an_hour(node)
     job = node.submit(PROBE, "--slice=7g.80gb", "--time=60")
     until(lambda: node.restarts()[job] == 1, "the job is requeued", every=0.5)
     until(lambda: "before a reservation" in why(node, job), "why gives the cause", every=0.5)

@@ -16,6 +16,12 @@
 #include "daemon/store/leases.h"
 #include "daemon/api/route.h"
 
+/*
+ * Outlasts `scontrol requeue` and the end of the job's step. It is shorter than the minute after
+ * which sync tries again, so that a job that Slurm refuses to requeue still gets its slices.
+ */
+#define DEFERRAL_US (45 * CLOCK_SECOND)
+
 /* ---- requests ---- */
 
 static int check_caller(struct daemon *d, const struct api_caller *who,
@@ -197,6 +203,25 @@ static int return_lease(struct daemon *d, struct route_call *c, struct err *e)
     return end_lease(d, c, e);
 }
 
+/* Keeps a waiting job from starting while its scheduler takes it back. A restart ends this. */
+static int defer_lease(struct daemon *d, struct route_call *c, struct err *e)
+{
+    struct lease_key key;
+    int r = lease_key_from_json(c->body, &key, e);
+    if (r < 0)
+        return r;
+    text_make_printable(key.ref); /* to match the stored lease */
+    struct lease_entry *l = lease_entry_by_key(d, &key);
+    if (l && !lease_entry_find_for(d, c->who, l->lease.id, e))
+        return e->code;
+    bool deferred = l && lease_entry_is_queued(l) && !l->lease.used;
+    if (deferred)
+        l->again_boot_us = clock_now().boot_us + DEFERRAL_US;
+    json_t *j = json_object();
+    json_put_bool(j, "deferred", deferred);
+    return route_reply(c, j);
+}
+
 static json_t *entry_json(const struct lease_entry *l)
 {
     json_t *j = lease_to_json(&l->lease);
@@ -305,6 +330,7 @@ const struct api_route lease_routes[] = {
     { "GET", "/v1/leases", ROUTE_ANYBODY, .view = list_leases },
     { "POST", "/v1/leases", ROUTE_ANYBODY, make_lease, API_BODY_JSON },
     { "POST", "/v1/leases/return", ROUTE_ANYBODY, return_lease, API_BODY_JSON },
+    { "POST", "/v1/leases/defer", ROUTE_ANYBODY, defer_lease, API_BODY_JSON },
     { "GET", "/v1/leases/{}", ROUTE_ANYBODY, show_lease },
     { "DELETE", "/v1/leases/{}", ROUTE_ANYBODY, end_lease, API_BODY_EMPTY },
     { "GET", "/v1/leases/{}/grant", ROUTE_ANYBODY, show_grant },

@@ -20,7 +20,7 @@ struct lease_entry {
     int64_t ended_boot_us;
     int64_t terminated_boot_us; /* when SIGTERM was sent to its processes; 0: not sent */
     bool over_seen;             /* checked since it expired */
-    int64_t again_boot_us;      /* earliest retry after a failed reconfiguration */
+    int64_t again_boot_us;      /* earliest allocation, after a failure or a deferral */
     struct placement reserved;  /* while queued: the placement that later leases must avoid */
     int64_t unservable_boot_us; /* since when no placement could be reserved; 0: one is */
     char error[ERR_TEXT_MAX];   /* why it has no slice, or "" */
@@ -116,6 +116,8 @@ bool lease_is_slurm_gpu_request(const struct lease_request *o);
 bool lease_slurm_gpu_is_offered(const struct inventory_gpu *gpu);
 /* -EINVAL if each requested profile could be served here, but never all of them together. */
 int leases_check_mix(struct daemon *d, const struct lease_request *o, struct err *e);
+/* Does it wait for its turn, so that nothing is being created for it yet? */
+bool lease_entry_is_queued(const struct lease_entry *l);
 /* Updates the reservation of a queued lease. After a minute without one, the lease is dropped. */
 void lease_entry_reserve(struct daemon *d, struct lease_entry *l);
 /* Adds to `kept` (one per GPU of `inv`) the reservations of all leases older than that of `key`. */

@@ -91,7 +91,7 @@ void leases_add_reservations(const struct daemon *d, const struct lease_key *key
     }
 }
 
-static bool is_queued(const struct lease_entry *l)
+bool lease_entry_is_queued(const struct lease_entry *l)
 {
     return l->lease.state == LEASE_WAITING && l->lease.wait && !l->reconfig.open && !l->releasing;
 }
@@ -110,7 +110,8 @@ struct reserved_capacity *leases_room_for_waiting(const struct daemon *d,
     for (size_t i = 0; i < d->leases->count; i++) {
         const struct lease_entry *l = d->leases->list[i];
         struct request all[LEASE_REQUESTS_MAX];
-        if (l->lease.id > own->lease.id && is_queued(l)) /* the older ones have reservations */
+        if (l->lease.id > own->lease.id &&
+            lease_entry_is_queued(l)) /* the older ones have reservations */
             (void)fit_together_add(fit, all, lease_gpu_requests(&l->lease.order, all), rules);
     }
     if (!fit_together_must_move(fit))

@@ -44,6 +44,11 @@ static int update(const struct slurm_waiting_job *job, char *take_setting, struc
     return sync_command(argv, NULL, e);
 }
 
+static int set_limit(const struct slurm_waiting_job *job, int64_t minutes, struct err *e)
+{
+    return update(job, text_fmt("timelimit=%" PRId64, minutes), e);
+}
+
 /* Leaves a comment of the site alone. */
 static int comment(const struct slurm_waiting_job *job, const char *state, struct err *e)
 {
@@ -78,35 +83,39 @@ static int withdraw_report(const struct slurm_sync_state *s, const struct slurm_
     return text_starts(job->comment, own) ? update(job, text_dup("admincomment="), e) : 0;
 }
 
-/* The lease may have been granted while Slurm was asked. */
-static bool still_waits(const struct slurm_sync_state *s, uint64_t id)
+/*
+ * The lease may have been granted while Slurm was asked. After true, it is not granted before the
+ * requeue has ended the job's step, so the script cannot start here and then run a second time.
+ */
+static bool defer_start(const struct slurm_sync_state *s, uint64_t job)
 {
-    auto_json json_t *answer = NULL;
+    auto_free char *id = text_fmt("%" PRIu64, job);
+    auto_json json_t *body = json_object(), *answer = NULL;
     struct err e = ERR_INIT;
-    if (client_request(s->client, "GET", "/v1/leases", NULL, CLIENT_TIMEOUT_S * 1000, &answer, &e))
-        return false;
-    json_t *list = json_object_get(answer, "leases");
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (slurm_lease_job(json_array_get(list, i)) == id)
-            return waits(json_array_get(list, i));
-    return false;
+    json_put_text(body, "kind", "slurm");
+    json_put_text(body, "id", id);
+    return client_post(s->client, "/v1/leases/defer", body, &answer, &e) == 0 &&
+           json_is_true(json_object_get(answer, "deferred"));
 }
 
-/* The next attempt gets the job's own limit again. */
-static int requeue(const struct slurm_sync_state *s, const struct slurm_waiting_job *job,
-                   int64_t own_minutes, const char *because, struct err *e)
+/* Returns whether the job was requeued. The next attempt gets the job's own limit again. */
+static bool requeue(const struct slurm_sync_state *s, const struct slurm_waiting_job *job,
+                    int64_t own_minutes, const char *because)
 {
     char *argv[] = { (char *)"scontrol", (char *)"requeue", (char *)job->name, NULL };
     auto_free char *state = text_fmt("requeued from %s, because %s", s->node, because);
-    if (!still_waits(s, job->id))
-        return 0;
-    int r = sync_command(argv, NULL, e);
-    if (r < 0)
-        return r;
+    struct err e = ERR_INIT;
+    if (!defer_start(s, job->id))
+        return false;
+    if (sync_command(argv, NULL, &e) < 0) {
+        subcommand_note("cannot requeue job %" PRIu64 ": %s", job->id, e.text);
+        return false;
+    }
     printf("%s  job %" PRIu64 ": is %s\n", s->node, job->id, state);
     (void)fflush(stdout); /* the reader may be gone */
-    r = update(job, text_fmt("timelimit=%" PRId64, own_minutes), e);
-    return r < 0 ? r : comment(job, state, e);
+    if (set_limit(job, own_minutes, &e) < 0 || comment(job, state, &e) < 0)
+        subcommand_note("cannot update job %" PRIu64 " after its requeue: %s", job->id, e.text);
+    return true;
 }
 
 static int bound_wait(const struct slurm_sync_state *s, json_t *lease,
@@ -122,11 +131,14 @@ static int bound_wait(const struct slurm_sync_state *s, json_t *lease,
     case SLURM_WAIT_KEEP:
         break;
     case SLURM_WAIT_EXTEND:
-        return update(job, text_fmt("timelimit=%" PRId64, minutes), e);
-    case SLURM_WAIT_REQUEUE_FOR_RESERVATION:
-        return requeue(s, job, own, "its slices came too late to end before a reservation", e);
+        return set_limit(job, minutes, e);
+    case SLURM_WAIT_REQUEUE_FOR_RESERVATION: /* otherwise it keeps its end */
+        (void)requeue(s, job, own, "its slices came too late to end before a reservation");
+        break;
     case SLURM_WAIT_REQUEUE_FOR_LIMIT:
-        return requeue(s, job, own, "it waited for its slices as long as its time limit", e);
+        if (!requeue(s, job, own, "it waited for its slices as long as its time limit"))
+            return set_limit(job, minutes, e);
+        break;
     }
     return 0;
 }
