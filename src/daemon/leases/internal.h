@@ -31,7 +31,8 @@ struct leases {
     size_t count, alloc;
     char *fallback_minors; /* the GPUs that RUN/slurm-fallback* name; NULL: not written yet */
     struct pod_shims *pod_shims;
-    bool seen; /* a snapshot has arrived */
+    bool seen;           /* a snapshot has arrived */
+    bool usage_is_named; /* no recorded usage waits for the name of its UID */
 };
 
 /* ---- lookup.c ---- */

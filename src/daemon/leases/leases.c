@@ -148,8 +148,11 @@ void lease_entry_charge(struct daemon *d, struct lease_entry *l, struct now now,
     struct err e = ERR_INIT;
     struct lease *x = &l->lease;
     (void)lease_follow_clock(x, now, clock_boot_id()); /* usually nothing changes */
-    if (!name_holder(d, x) && !ended && x->state == LEASE_HELD)
-        return; /* the next charge includes this time */
+    if (!name_holder(d, x) && x->state == LEASE_HELD) {
+        if (!ended)
+            return; /* the next charge includes this time */
+        d->leases->usage_is_named = false;
+    }
     int64_t span = l->charged_boot_us ? now.boot_us - l->charged_boot_us
                                       /* last charged by an earlier divvyd */
                                       : now.wall_us - x->charged_wall_us;

@@ -218,6 +218,32 @@ void leases_adopt_processes(struct daemon *d)
     }
 }
 
+/*
+ * One user has one row of usage. Releases up to 0.6 recorded a user's first Slurm job under the UID,
+ * and so is a job that ends before the user directory has answered. Returns false to try again.
+ */
+static bool name_past_usage(struct daemon *d)
+{
+    struct err e = ERR_INIT;
+    bool done = true;
+    int r;
+    for (uid_t uid = 0; (r = store_next_unnamed_usage(d->store, uid, &uid, &e)) > 0; uid++) {
+        auto_free char *number = text_fmt("%u", (unsigned)uid);
+        const char *name = user_name(d, uid);
+        done = done && users_check_known(d, uid, NULL) == 0;
+        if (text_same(name, number) || users_have_name(d, number)) /* such as a student's ID */
+            continue;
+        if (!commit_begin_write(d))
+            return false;
+        r = store_name_usage(d->store, uid, name, &e);
+        if (r < 0)
+            break;
+    }
+    if (r < 0)
+        log_line(LOG_ERROR, "cannot list the usage of a UID under its name: %s", e.text);
+    return done;
+}
+
 /* ---- event loop ---- */
 
 /* The next charge stores the result; until then a restart derives the same one. */
@@ -243,6 +269,7 @@ void leases_snapshot(struct daemon *d)
 {
     struct now now = clock_now();
     d->leases->seen = true;
+    d->leases->usage_is_named = d->leases->usage_is_named || name_past_usage(d);
     leases_follow_clock(d, now);
     pod_shims_sweep(d);
     pod_shims_check_bypass(d);

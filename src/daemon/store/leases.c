@@ -66,3 +66,54 @@ int store_each_lease(struct store *s, store_lease_fn fn, void *arg, struct err *
     }
     return r;
 }
+
+/* ---- usage under a UID ---- */
+
+/* Without a name, the lease had no account either, so its kind stood in for that. */
+#define UNNAMED_ROWS " user = CAST(?1 AS TEXT) AND account = 'slurm'"
+
+int store_next_unnamed_usage(struct store *s, uid_t from, uid_t *ret, struct err *e)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open_once(&q, s,
+                    "SELECT CAST(user AS INTEGER) AS uid FROM ledger WHERE account = 'slurm'"
+                    " AND user = CAST(uid AS TEXT) AND uid >= ? AND uid < ? ORDER BY uid LIMIT 1");
+    query_bind_int(&q, from);
+    query_bind_int(&q, (uid_t)-1);
+    int r = query_next(&q, e);
+    if (r > 0)
+        *ret = (uid_t)query_int(&q);
+    return r;
+}
+
+static int write_usage(struct store *s, const char *sql, uid_t uid, const char *user, struct err *e)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open_once(&q, s, sql);
+    query_bind_int(&q, uid);
+    if (user)
+        query_bind_text(&q, user);
+    return query_write(&q, e);
+}
+
+#define SUM(column) " " column " = ledger." column " + other." column
+
+/* Rows keep their IDs, by which store_prune_ledger judges their age. */
+int store_name_usage(struct store *s, uid_t uid, const char *user, struct err *e)
+{
+    /* clang-format off */
+    const char *add_to_existing =
+        "UPDATE ledger SET" SUM("parts") "," SUM("asked") "," SUM("held") "," SUM("compute") ","
+        SUM("mem") "," SUM("seen") "," SUM("idle") "," SUM("measured") "," SUM("busy") ","
+        SUM("outside") " FROM (SELECT * FROM ledger WHERE" UNNAMED_ROWS ") AS other"
+        " WHERE (ledger.day, ledger.user, ledger.account, ledger.profile, ledger.card)"
+        " = (other.day, ?2, other.account, other.profile, other.card)";
+    /* clang-format on */
+    int r = write_usage(s, add_to_existing, uid, user, e);
+    if (r >= 0)
+        r = write_usage(s, "UPDATE OR IGNORE ledger SET user = ?2 WHERE" UNNAMED_ROWS, uid, user,
+                        e);
+    if (r >= 0)
+        r = write_usage(s, "DELETE FROM ledger WHERE" UNNAMED_ROWS, uid, NULL, e);
+    return r < 0 ? r : 0;
+}

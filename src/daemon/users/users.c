@@ -67,6 +67,15 @@ const char *user_name_cached(struct daemon *d, uid_t uid)
     return f && f->state == LOOKUP_FOUND ? name_of(d, f) : user_name(d, uid);
 }
 
+bool users_have_name(const struct daemon *d, const char *name)
+{
+    const struct nss_entry *f;
+    for (size_t i = 0; (f = map_next(&d->users->directory.users, &i));)
+        if (f->state == LOOKUP_FOUND && text_same(f->name, name))
+            return true;
+    return false;
+}
+
 int users_check_known(struct daemon *d, uid_t uid, struct err *e)
 {
     if (nss_cache_user(&d->users->directory, uid, clock_now())->state != LOOKUP_PENDING)

@@ -33,6 +33,9 @@ const char *user_name(struct daemon *d, uid_t uid);
 /* The same for bulk use: starts no refresh for a name that is already cached. */
 const char *user_name_cached(struct daemon *d, uid_t uid);
 
+/* Does a user who has been resolved have this name? */
+bool users_have_name(const struct daemon *d, const char *name);
+
 /*
  * Returns -EIO with a message if the UID has never been resolved. A UID that is known to have no
  * name counts as resolved.

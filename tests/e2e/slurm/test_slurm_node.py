@@ -1,10 +1,13 @@
 """A server whose GPUs Slurm schedules."""
 
+import datetime
 import json
 import os
 import pwd
 
 import harness
+from clocks import Clock
+from recorded_use import add_hours, database, noon_us
 from terminal import Terminal
 
 
@@ -29,6 +32,47 @@ def test_a_users_first_job_is_listed_under_the_name(box):
         assert divvy.ask("POST", "/v1/leases/return", holder)[0] == 200
     for key in ("user", "account"):
         assert [line["key"] for line in divvy.json("usage", "--by", key)["lines"]] == [user.pw_name]
+
+
+def test_usage_that_was_recorded_under_a_uid_joins_the_users_row(box):
+    divvy = start(box)
+    user = next(one for one in pwd.getpwall() if one.pw_uid not in (0, os.getuid()))
+    nameless = str(max(one.pw_uid for one in pwd.getpwall()) + 4711)
+    with database(divvy) as db:
+        for days_ago, name, hours in (1, user.pw_name, 1), (1, user.pw_uid, 2), (2, user.pw_uid, 4), (1, nameless, 8):
+            add_hours(db, noon_us(days_ago), str(name), 0, held=hours)
+        db.execute("UPDATE ledger SET account = 'slurm'")
+
+    def hours():
+        lines = divvy.json("usage", "--by", "user", "--from", datetime.date.today() - datetime.timedelta(days=7))[
+            "lines"
+        ]
+        return {line["key"]: line["held_card_hours"] for line in lines}
+
+    harness.until(lambda: str(user.pw_uid) not in hours(), "the UID is gone")
+    assert hours() == {user.pw_name: 7, nameless: 8}
+
+
+def test_a_job_that_is_being_requeued_gets_no_slice(box):
+    clock = Clock(box)
+    divvy = start(box)
+    request = {"count": 1, "kind": "slices", "profile": "7g.80gb"}
+    first, second = ({"kind": "slurm", "id": job} for job in ("7", "8"))
+
+    def state(holder):
+        return divvy.ask("POST", "/v1/leases", {"holder": holder, "request": request, "wait": True})[1]["state"]
+
+    def deferred(holder):
+        return divvy.ask("POST", "/v1/leases/defer", holder)[1]["deferred"]
+
+    assert not deferred(first)
+    harness.until(lambda: state(first) == "held", "the first job has the GPU")
+    assert state(second) == "waiting"
+    assert not deferred(first) and deferred(second)
+    divvy.ask("POST", "/v1/leases/return", first)
+    assert state(second) == "waiting"
+    clock.move(60)
+    harness.until(lambda: state(second) == "held", "a job that Slurm has not requeued starts after all")
 
 
 def test_it_shows_the_cluster_unless_it_has_a_queue(box):
