@@ -22,6 +22,12 @@ void submission_report_end(const struct job_view *v)
 {
     AUTO(text) struct text limit = TEXT_INIT;
     AUTO(text) struct text words = TEXT_INIT;
+    bool timed_out_unstarted = v->state == JOB_TIMEOUT && v->exit.kind == EXIT_NOT_STARTED;
+    if (v->state == JOB_OOM || timed_out_unstarted) {
+        job_format_end(&words, v);
+        subcommand_note("%s", words.buf);
+        return;
+    }
     switch (v->state) {
     case JOB_COMPLETED:
         return;
@@ -31,10 +37,6 @@ void submission_report_end(const struct job_view *v)
                         job_label(&v->facts).text, limit.buf);
         if (job_format_slice_timeout(&words, v))
             subcommand_note("%s", words.buf);
-        return;
-    case JOB_OOM:
-        job_format_end(&words, v);
-        subcommand_note("%s", words.buf);
         return;
     default:
         if (v->reason && text_starts(v->reason, job_state_name(v->state))) /* "cancelled by bob" */

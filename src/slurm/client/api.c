@@ -93,6 +93,12 @@ static json_t *job_to_json(struct job_view *v, bool details)
     return job_view_to_json(v, details && own ? JOB_VIEW_PRIVATE : JOB_VIEW_PUBLIC);
 }
 
+static json_t *details_to_json(struct job_view *v)
+{
+    slurm_wait_explain_timeout(v);
+    return job_to_json(v, true);
+}
+
 static char *array_indices(const struct slurm_jobs *jobs, uint32_t id)
 {
     AUTO(job_array) struct job_array tasks = { .indices = NULL };
@@ -184,7 +190,7 @@ static int get_job(const struct request_in *in, json_t **ret, struct err *e)
     struct job_view v;
     int r = find_job(in, &v, e);
     if (r == 0)
-        *ret = job_to_json(&v, true);
+        *ret = details_to_json(&v);
     return r;
 }
 
@@ -199,7 +205,7 @@ static int wait_for_job(const struct request_in *in, json_t **ret, struct err *e
             return r;
         if (v.state >= (until_ended ? JOB_COMPLETED : JOB_RUNNING) ||
             clock_now().boot_us >= end_us) {
-            *ret = job_to_json(&v, true);
+            *ret = details_to_json(&v);
             return 0;
         }
         if (nanosleep(&(struct timespec){ .tv_nsec = PAUSE_NS }, NULL) < 0)
@@ -221,24 +227,6 @@ static const char *advice_for(const char *reason)
     return NULL;
 }
 
-/* What divvy slurm sync says of the wait of this attempt on its node, or NULL. Caller frees. */
-static char *node_wait(const struct job_view *v)
-{
-    AUTO(slurm_output) struct slurm_output output = { NULL };
-    auto_free char *which = text_fmt("--jobs=%s", job_label(&v->facts).text);
-    auto_free char *prefix = text_fmt(SLURM_WAIT_COMMENT, v->attempt);
-    const char *argv[] = {
-        "squeue", "--noheader", "--all", "--states=all", which, "--Format=admin_comment:0", NULL
-    };
-    if (!v->attempt || slurm_program_run((char *const *)argv, NULL, NULL, &output, NULL) < 0 ||
-        !text_starts(output.out, prefix))
-        return NULL;
-    const char *state = output.out + strlen(prefix);
-    char *line = text_fmt("%.*s", (int)strcspn(state, "\n"), state);
-    text_make_printable(line);
-    return line;
-}
-
 static int explain_job(const struct request_in *in, json_t **ret, struct err *e)
 {
     AUTO(text) struct text request = TEXT_INIT, start = TEXT_INIT;
@@ -248,9 +236,11 @@ static int explain_job(const struct request_in *in, json_t **ret, struct err *e)
         return r;
     bool pending = v.state == JOB_PENDING && v.reason;
     int64_t left_us = v.expected_start_wall_us - clock_now().wall_us;
-    auto_free char *wait = node_wait(&v);
+    auto_free char *wait = slurm_wait_read(&v);
     bool never_ran = wait && text_starts(wait, SLURM_WAIT_WAITING);
     bool waits_on_node = never_ran && v.state == JOB_RUNNING;
+    bool timed_out_waiting = never_ran && v.state == JOB_TIMEOUT;
+    bool was_requeued = wait && !never_ran && pending;
     const char *state = waits_on_node ? wait : job_state_name(v.state);
     auto_free char *summary = text_fmt("#%s is %s%s", job_label(&v.facts).text,
                                        pending ? "waiting: " : "", pending ? v.reason : state);
@@ -262,7 +252,7 @@ static int explain_job(const struct request_in *in, json_t **ret, struct err *e)
         why_view_add(&why, "asks", "%s", request.buf);
     if (waits_on_node)
         why_view_add(&why, "start", "when its slices are free; Slurm already counts it as running");
-    else if (wait && ((pending && !never_ran) || (never_ran && v.state == JOB_TIMEOUT)))
+    else if (was_requeued || timed_out_waiting)
         why_view_add(&why, "before", "it was %s", wait);
     if (pending && v.dependency)
         why_view_add(&why, "after", "%s", v.dependency);

@@ -11,6 +11,7 @@ slurm_client = static_library('slurm_client',
   'sweep.c',
   'update_command.c',
   'usage.c',
+  'wait_comment.c',
   dependencies: jansson_dep,
   kwargs: module)
 slurm_client_dep = declare_dependency(link_with: slurm_client,

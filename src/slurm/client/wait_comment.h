@@ -11,7 +11,18 @@
 #ifndef DIVVY_SLURM_CLIENT_WAIT_COMMENT_H
 #define DIVVY_SLURM_CLIENT_WAIT_COMMENT_H
 
+#include "core/job/api_views.h"
+
 #define SLURM_WAIT_COMMENT "divvy: attempt %u is "
 #define SLURM_WAIT_WAITING "waiting on "
+
+/*
+ * What follows "is" in the comment of the job's latest attempt, or NULL. Asks slurmctld, and
+ * slurmdbd for a job that slurmctld has forgotten. Caller frees.
+ */
+char *slurm_wait_read(const struct job_view *v);
+
+/* If Slurm ended the job as TIMEOUT while it waited on its only node, `v->exit` then says so. */
+void slurm_wait_explain_timeout(struct job_view *v);
 
 #endif
