@@ -61,6 +61,13 @@ class Site:
         (root / "usr/bin/nvidia-modprobe").write_text(f"#!/usr/bin/busybox sh\necho -n '{loaded}' >/proc/devices\n")
         (root / "usr/bin/nvidia-modprobe").chmod(0o755)
 
+    def leave_as_mig_manager(self, gpu, *profiles):
+        """Creates slices that the node's divvyd knows nothing about."""
+        env = {**self.machine.env, "DIVVY_ROOT": str(self.cluster.folder / "earlier")}
+        for profile in profiles:
+            harness.run(harness.PROGRAMS / "divvy", "slice", "create", "--yes", gpu, profile, env=env)
+        self.cluster.kubectl("label", "node", NODE, "nvidia.com/gpu.deploy.mig-manager=true")
+
     def write_values(self):
         """The guide's values, adapted to a simulated driver and a cluster without a registry or pod network."""
         values = yaml.safe_load(guide_block("kubeletRoot:"))

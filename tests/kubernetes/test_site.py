@@ -19,7 +19,9 @@ pytestmark = pytest.mark.skipif("DIVVY_IMAGE" not in os.environ, reason="tests/l
 def server():
     with tempfile.TemporaryDirectory(prefix="k8s-", dir="/tmp", ignore_cleanup_errors=True) as directory:
         with Cluster(pathlib.Path(directory), GATES if has_claims() else "", report="10s", kubelet_root=KUBELET_ROOT) as cluster:
-            yield Site(cluster)
+            one = Site(cluster)
+            one.leave_as_mig_manager("gpu0", "3g.40gb", "3g.40gb")
+            yield one
 
 
 @pytest.fixture
