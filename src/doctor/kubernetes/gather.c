@@ -201,12 +201,11 @@ static bool uses_wrong_root(const struct kubelet_node *s, const struct processes
     return used.st_dev != wanted.st_dev || used.st_ino != wanted.st_ino;
 }
 
-/* The device plugin's option, or else its variable. NULL if it has neither. Caller frees. */
-static char *plugin_setting(const struct kubelet_node *s, const struct processes *f,
-                            const char *name, const char *variable)
+/* An option of Divvy's plugin or driver, or else its variable, or NULL. Caller frees. */
+static char *plugin_setting(const struct processes *f, const char *name, const char *variable)
 {
     size_t len = 0, env_len = 0;
-    if (!s->plugin)
+    if (!f->plugin_pid)
         return NULL;
     auto_free char *words = read_of(f->plugin_pid, "cmdline", &len);
     auto_free char *env = read_of(f->plugin_pid, "environ", &env_len);
@@ -412,6 +411,13 @@ static char *host_name(void)
     return text_dup(name);
 }
 
+/* The kubelet's process is hidden if it has its own PID namespace, or is a part of k3s. */
+static char *guess_node_name(const struct processes *f)
+{
+    char *name = f->node ? text_dup(f->node) : plugin_setting(f, "--node", "NODE_NAME");
+    return name ? name : host_name();
+}
+
 int kubelet_node_gather(const struct kubelet_options *place, struct kubelet_node *ret,
                         struct err *e)
 {
@@ -424,15 +430,15 @@ int kubelet_node_gather(const struct kubelet_options *place, struct kubelet_node
             e, -ENOENT,
             "there is no kubelet here: %s does not exist; specify its directory with --kubelet DIR",
             dir);
-    ret->node = node ? text_dup(node) : f.node ? take_ptr(f.node) : host_name();
+    ret->node = node ? text_dup(node) : guess_node_name(&f);
     collect_runtime(ret, &f);
     find_cdi_file(ret, place->root ? place->root : "/", "/run/cdi");
     find_cdi_file(ret, "/", "/run/cdi");
     find_cdi_file(ret, "/", "/etc/cdi");
     ret->wrong_root = uses_wrong_root(ret, &f);
-    auto_free char *cut_after = plugin_setting(ret, &f, "--cut-after", "CUT_AFTER");
-    ret->cut_after = cut_after && strtol(cut_after, NULL, 10) > 0;
-    ret->mig_strategy = plugin_setting(ret, &f, "--mig-strategy", "MIG_STRATEGY");
+    auto_free char *cut_after = plugin_setting(&f, "--cut-after", "CUT_AFTER");
+    ret->cut_after = ret->plugin && cut_after && strtol(cut_after, NULL, 10) > 0;
+    ret->mig_strategy = plugin_setting(&f, "--mig-strategy", "MIG_STRATEGY");
     int r = place->input ? read_cluster(place->input, ret, e) : 0;
     if (r < 0)
         return r;

@@ -15,7 +15,7 @@
 
 struct kubelet_options {
     const char *dir;  /* the kubelet's directory; NULL: /var/lib/kubelet */
-    const char *node; /* node name; NULL: NODE_NAME, the kubelet's, or the host name */
+    const char *node; /* node name; NULL: NODE_NAME, the kubelet's, the plugin's or the host's */
     const char *root; /* Divvy's root directory; NULL: "/" */
     /*
      * Read instead of running kubectl: the node as JSON, then the API server's metrics and the list

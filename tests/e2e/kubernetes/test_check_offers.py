@@ -25,12 +25,12 @@ def check(box):
 
     def run(plugin, *options, **env):
         mock = box.folder / plugin
-        mock.write_text('#!/bin/sh\n"$@" || true\n')
+        mock.write_text('#!/bin/sh\nenv -u NODE_NAME "$@" || true\n')  # the check must get the name from the plugin
         mock.chmod(0o755)
         done = harness.run(
             *("unshare", "--pid", "--fork", "--mount-proc", mock, box.divvy.client, "--json", "kubernetes", "check"),
-            *("--kubelet", box.folder, "--node", "gpu01", *options),
-            env={**box.divvy.env, "PATH": f"{box.folder}:{box.divvy.env['PATH']}", **env},
+            *("--kubelet", box.folder, *options),
+            env={**box.divvy.env, "PATH": f"{box.folder}:{box.divvy.env['PATH']}", "NODE_NAME": "gpu01", **env},
         )
         return {finding["id"]: finding for finding in json.loads(done.stdout)["findings"]}
 
