@@ -254,20 +254,22 @@ static int expand_ranges(const struct session *s, uint32_t states, char ***words
 
 /* The jobs that a command line names. */
 struct named_jobs {
-    bool examined;
     bool own; /* it names some, all are the caller's, and no option selects others */
     bool has_array;
     uint32_t states;
 };
 
-/* Returns false if an argument is neither a job ID nor an option that selects no jobs. */
-static bool read_ids(char *const *words, struct job_ids *ret)
+/*
+ * Returns false if an argument is neither a job ID nor an option that selects no jobs. In a rerun,
+ * any option ends the IDs, because divvy submit checks the rest.
+ */
+static bool read_ids(char *const *words, bool is_rerun, struct job_ids *ret)
 {
     for (words++; *words && !text_same(*words, "--");) {
         bool is_id = job_ids_add_arg(ret, *words);
         size_t used = is_id || is_plain_flag(*words) ? 1 : setting_words(words);
         if (!used)
-            return false;
+            return is_rerun && text_starts(*words, "-");
         words += used;
     }
     return !*words || !resembles_id(words[1]); /* For most subcommands, IDs can follow "--". */
@@ -289,14 +291,14 @@ static int examine_job(struct client *c, const struct job_id_arg *id, struct nam
     return r;
 }
 
-static int examine(const struct session *s, char *const *words, struct named_jobs *named)
+static int examine(const struct session *s, char *const *words, bool is_rerun,
+                   struct named_jobs *named)
 {
     AUTO(job_ids) struct job_ids ids = { .items = NULL };
     struct err e = ERR_INIT;
     char **expanded = strv_copy(words);
     int status = expand_ranges(s, ANY, &expanded);
-    named->examined = true;
-    named->own = status == STATUS_OK && read_ids(expanded, &ids);
+    named->own = status == STATUS_OK && read_ids(expanded, is_rerun, &ids);
     strv_free(expanded);
     if (!named->own)
         return status;
@@ -343,11 +345,13 @@ static bool has_name(const struct guess *g, const char *name)
 /* The owners of jobs on other servers are not known here. */
 static int find_guess(const struct session *s, char *const *words, const struct guess **ret)
 {
-    struct named_jobs named = { .examined = s->hosts || !resembles_id(words[1]) };
+    struct named_jobs named = { .own = false };
+    bool names_local_jobs = !s->hosts && resembles_id(words[1]);
     for (const struct guess *g = guesses; g < guesses + ARRAY_LEN(guesses); g++) {
         if (!has_name(g, words[0]))
             continue;
-        int status = g->states && !named.examined ? examine(s, words, &named) : STATUS_OK;
+        bool must_examine = g->states && names_local_jobs && !named.own;
+        int status = must_examine ? examine(s, words, has_name(g, "retry"), &named) : STATUS_OK;
         if (status != STATUS_OK)
             return status;
         if (applies(g, words, &named)) {
@@ -481,7 +485,7 @@ static int find_resumable(const struct session *s, struct client *c, char *const
     char **expanded = strv_copy(line);
     int status = expand_ranges(s, ANY, &expanded);
     if (status == STATUS_OK && resembles_id(line[1]))
-        (void)read_ids(expanded, &l->named); /* The guess has checked them. */
+        (void)read_ids(expanded, false, &l->named); /* The guess has checked them. */
     strv_free(expanded);
     l->named.sweep = has_option(line, "--sweep");
     if (status == STATUS_OK)
