@@ -16,6 +16,7 @@
 #include "daemon/store/recovery/live_copies.h"
 #include "daemon/store/reconfig_journal.h"
 #include "daemon/store/recovery/restored_ids.h"
+#include "daemon/users/users.h"
 #include "daemon/vgpu/vgpus.h"
 
 static char *live_dir(const struct daemon *d)
@@ -40,6 +41,8 @@ static void imported_done(struct imported *all)
 static void note_import(const char *name, bool deleted, void *arg)
 {
     struct imported *all = arg;
+    if (text_starts(name, LIVE_MEMBER_PREFIX))
+        return; /* a cache, which differs every day */
     if (text_starts(name, LIVE_LEASE_PREFIX)) {
         if (!all->leases)
             strv_add(&all->kept, "leases");
@@ -117,6 +120,8 @@ int recovery_load(struct daemon *d, struct err *e)
     AUTO(imported) struct imported imported = { .kept = NULL };
     bool restored = store_was_restored(d->store);
     int r = restored ? import_if_readable(d, &imported, e) : 0;
+    if (r == 0 && restored)
+        r = users_load_cache(d, e);
     if (r == 0)
         r = daemon_load_state(d, e);
     for (char **name = imported.removed; r == 0 && name && *name; name++)

@@ -10,6 +10,7 @@
 #include "base/strv.h"
 #include "daemon/commit/skipped_record.h"
 #include "daemon/daemon.h"
+#include "daemon/store/recovery/live_copies.h"
 #include "daemon/users/nss_workers.h"
 #include "daemon/users/nss_cache.h"
 #include "core/sched/sched.h"
@@ -17,7 +18,7 @@
 #define SAVE_US CLOCK_DAY /* an unchanged entry is saved again after this long */
 #define USER_KEY "user "
 #define GROUP_KEY "group "
-#define MEMBER_KEY "member "
+#define MEMBER_KEY LIVE_MEMBER_PREFIX
 #define NO_GROUP ((gid_t)-1)
 #define OWNER_WAIT_US CLOCK_SECOND
 #define STORED_NAME_MIN 32u /* records may have cut a name to this length */
@@ -411,7 +412,7 @@ static int restore(const char *key, const char *value, void *arg)
     return 0;
 }
 
-static int load_cache(struct daemon *d, struct err *e)
+int users_load_cache(struct daemon *d, struct err *e)
 {
     struct cache_reader c = { .cache = &d->users->directory };
     int r = store_each_meta(d->store, restore, &c, e);
@@ -442,7 +443,7 @@ int users_open(struct daemon *d, struct err *e)
     struct user_resolver *p = d->users = mem_new(sizeof *p);
     p->daemon = d;
     note_groups(p, &d->config);
-    int r = load_cache(d, e);
+    int r = users_load_cache(d, e);
     if (r < 0 || !d->event)
         return r;
     r = nss_workers_open(&p->workers, d->event, d->paths.self, NSS_TIMEOUT_US, &events, p, e);

@@ -22,6 +22,8 @@ struct daemon;
  * Loads the saved cache and starts lookups. Call after opening the database, before loading jobs.
  */
 int users_open(struct daemon *d, struct err *e);
+/* Reads the saved lookups. Call it again after a restore has imported newer ones. */
+int users_load_cache(struct daemon *d, struct err *e);
 void users_close(struct daemon *d);
 
 /* Returns the unique copy of a user, account or QOS name. It lives as long as the daemon. */

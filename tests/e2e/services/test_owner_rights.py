@@ -112,6 +112,17 @@ def test_a_replica_keeps_a_group_that_only_the_login_gives(box):
     assert site.groups_of_next_replica() == [LAB, DATA]
 
 
+def test_a_restore_does_not_return_a_group_to_a_newer_service(box):
+    site = Site(box)
+    site.divvy.run("backup", "create", "copy.db")
+    site.start_chat()
+    site.wait_for_lookup_of_groups()
+    site.chat.wait_ready(1)
+    site.directory.members(anna=[LAB])
+    site.divvy.run("backup", "restore", "--yes", "copy.db")
+    site.expect(lambda: site.groups_of_next_replica() == [LAB], "a new replica lacks the group")
+
+
 def test_nothing_starts_for_an_owner_who_is_gone_or_lost_a_right(box):
     site = Site(box)
     site.start_chat()

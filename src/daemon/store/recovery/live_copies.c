@@ -24,7 +24,8 @@ static bool is_live_key(const char *key)
 {
     static const char *const keys[] = { "vgpus", "benchmarks", "maintenance", "mode_services",
                                         "interrupted_steps" };
-    return STRING_TABLE_HAS(key, keys) || text_starts(key, SHARES_PREFIX);
+    return STRING_TABLE_HAS(key, keys) || text_starts(key, SHARES_PREFIX) ||
+           text_starts(key, LIVE_MEMBER_PREFIX);
 }
 
 /* These two return NULL for a copy of another kind. */
@@ -123,9 +124,14 @@ static void note_change(struct store *s, const char *name)
     note(s, name);
 }
 
+/* A user's groups matter only together with a service, whose own changes are counted. */
 void live_note_meta(struct store *s, const char *key)
 {
-    if (is_live_key(key))
+    if (!s->live_dir || !is_live_key(key))
+        return;
+    if (text_starts(key, LIVE_MEMBER_PREFIX))
+        note(s, key);
+    else
         note_change(s, key);
 }
 

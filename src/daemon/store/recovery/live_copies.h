@@ -25,6 +25,7 @@
 #define LIVE_DIR_NAME "records" /* DIR, under PATH_RUN_DIR */
 #define LIVE_SERVICE_PREFIX "service:"
 #define LIVE_LEASE_PREFIX "lease:"
+#define LIVE_MEMBER_PREFIX "member " /* the `meta` keys with the groups that a user has left */
 
 /* Writes all copies now, and the changed ones after each commit. */
 void store_keep_live_copies(struct store *s, const char *dir);
