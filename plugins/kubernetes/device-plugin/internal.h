@@ -13,7 +13,7 @@
 #include "kubernetes/transport/inventory_watch.h"
 #include "kubernetes/device-plugin/node_allocatable.h"
 #include "kubernetes/device-plugin/plugin.h"
-#include "kubernetes/device-plugin/kubelet_checkpoint.h"
+#include "kubernetes/transport/kubelet_checkpoint.h"
 #include "kubernetes/device-plugin/on_demand_slices.h"
 
 /* A container that waits in PreStartContainer. */

@@ -116,7 +116,7 @@ int plugin_open(struct loop *l, struct settings *take, struct plugin **ret, stru
     };
     *take = (struct settings)SETTINGS_INIT;
     p->sockets = kubelet_device_plugin_dir(p->settings.kubelet, KUBELET_DEVICE_PLUGINS);
-    p->pod_socket = text_fmt("%s/pod-resources/kubelet.sock", p->settings.kubelet);
+    p->pod_socket = text_fmt(POD_RESOURCES_SOCKET, p->settings.kubelet);
     int r = lock_dir(p, e);
     if (r == 0)
         r = find_server(p, e);

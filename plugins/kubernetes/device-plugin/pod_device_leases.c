@@ -8,63 +8,11 @@
 
 #include "base/cleanup.h"
 #include "base/parse/json_fields.h"
-#include "kubelet.pb-c.h"
 #include "kubernetes/device-plugin/kubelet_device_list.h"
 #include "kubernetes/transport/apiserver.h"
 #include "kubernetes/device-plugin/replicas.h"
 
 #define KIND "kubernetes"
-
-/* ---- pods ---- */
-
-void pods_done(struct pods *p)
-{
-    for (size_t i = 0; i < p->count; i++) {
-        free(p->list[i].resource);
-        free(p->list[i].id);
-        free(p->list[i].pod);
-        free(p->list[i].container);
-        free(p->list[i].uid);
-    }
-    free(p->list);
-    *p = (struct pods)PODS_INIT;
-}
-
-const struct pod_device *pods_find(const struct pods *p, const char *id)
-{
-    for (size_t i = 0; i < p->count; i++)
-        if (strcmp(p->list[i].id, id) == 0)
-            return &p->list[i];
-    return NULL;
-}
-
-static void add_container(struct pods *p, const Kubelet__Pod *pod, const Kubelet__Container *c)
-{
-    for (size_t i = 0; i < c->n_devices; i++)
-        for (size_t k = 0; k < c->devices[i]->n_ids; k++) {
-            ARRAY_ROOM(p->list, p->alloc, p->count + 1);
-            p->list[p->count++] =
-                (struct pod_device){ .resource = text_dup(c->devices[i]->resource),
-                                     .id = text_dup(c->devices[i]->ids[k]),
-                                     .pod = text_fmt("%s/%s", pod->namespace_, pod->name),
-                                     .container = text_dup(c->name) };
-            replicas_split_id(&p->list[p->count - 1]);
-        }
-}
-
-int pods_read(const void *message, size_t len, int64_t asked_us, struct pods *ret, struct err *e)
-{
-    struct pods p = { .listed_us = asked_us };
-    Kubelet__PodList *list = kubelet__pod_list__unpack(NULL, len, message);
-    if (!list)
-        return err_set(e, -EPROTO, "the kubelet's pod list is malformed");
-    for (size_t i = 0; i < list->n_pods; i++)
-        for (size_t k = 0; k < list->pods[i]->n_containers; k++)
-            add_container(&p, list->pods[i], list->pods[i]->containers[k]);
-    kubelet__pod_list__free_unpacked(list, NULL);
-    *ret = p;
-    return 0;
-}
 
 /* ---- leases ---- */
 

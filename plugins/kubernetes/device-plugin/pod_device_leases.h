@@ -12,37 +12,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/err.h"
+#include "kubernetes/transport/pod_resources.h"
 
 #define LEASE_ID_SIZE 129u
-
-struct pod_device {
-    char *resource, *id;
-    char *pod;        /* "namespace/name" */
-    char *container;  /* the container's name */
-    char *uid;        /* only from kubelet_checkpoint.h; replaces `pod` in the lease id */
-    bool unconfirmed; /* the pod may have ended: it keeps a lease, but gets no new one */
-    uint32_t replica; /* which replica of `id` it holds, from 1 (replicas.h); 0: all of it */
-    bool mps;         /* that is an MPS replica (mps_replicas.h) */
-};
-
-struct pods {
-    struct pod_device *list;
-    size_t count, alloc;
-    int64_t listed_us; /* when the list was requested (boot time); 0: no response yet */
-};
-
-#define PODS_INIT                                                                                  \
-    {                                                                                              \
-        .list = NULL                                                                               \
-    }
-void pods_done(struct pods *p);
-/* The first container that holds the device, or NULL. */
-const struct pod_device *pods_find(const struct pods *p, const char *id);
-/* Parses a PodResources List response. -EPROTO. `ret` is filled only on success. */
-int pods_read(const void *message, size_t len, int64_t asked_us, struct pods *ret, struct err *e);
-
-/* ---- leases ---- */
 
 struct pod_lease {
     uint64_t number;

@@ -179,7 +179,7 @@ static void begin(void *arg)
     p->requested_us = clock_now().boot_us;
     kubelet_checkpoint_read(p->unlisted);
     const struct grpc_request r = { .socket = p->pod_socket,
-                                    .path = "/v1.PodResourcesLister/List",
+                                    .path = POD_RESOURCES_LIST,
                                     .message = "",
                                     .timeout_us = KUBELET_US };
     if (grpc_client_call_start(p->loop, &r, on_pods, p, &p->listing, &e) >= 0)
@@ -200,9 +200,20 @@ void reconcile_schedule(struct plugin *p, int64_t span_us)
         loop_after(p->loop, &p->round, span_us);
 }
 
+static void on_checkpoint_changed(void *arg)
+{
+    reconcile_schedule(arg, 0);
+}
+
 void reconcile_start(struct plugin *p)
 {
-    p->unlisted = kubelet_checkpoint_new(p);
+    const struct kubelet_checkpoint_user user = { .kubelet = p->settings.kubelet,
+                                                  .device_plugins = p->sockets,
+                                                  .api = p->api,
+                                                  .node = p->node,
+                                                  .changed = on_checkpoint_changed,
+                                                  .arg = p };
+    p->unlisted = kubelet_checkpoint_new(&user);
     p->round = (struct timer){ .due = begin, .arg = p };
     loop_after(p->loop, &p->round, 0);
 }

@@ -44,16 +44,6 @@ void replicas_keep(struct device *x, const struct pods *pods, const struct time_
     x->replicas = held && wanted > held ? wanted : held;
 }
 
-void replicas_split_id(struct pod_device *p)
-{
-    char *mark = strstr(p->id, SHARES_ID_SEPARATOR);
-    if (!mark || text_starts(p->resource, SHARES_DOMAIN))
-        return;
-    unsigned long number = strtoul(mark + strlen(SHARES_ID_SEPARATOR), NULL, 10);
-    p->replica = number < REPLICAS_MAX ? (uint32_t)number + 1 : REPLICAS_MAX;
-    *mark = '\0';
-}
-
 struct device *replicas_find(const struct devices *d, const char *id)
 {
     char uuid[DEVICE_ID_SIZE];

@@ -25,9 +25,6 @@ void replicas_apply(struct device *x, const struct time_slicing *t);
 /* For a device that pods hold: an exclusive one stays exclusive, and held replicas stay listed. */
 void replicas_keep(struct device *x, const struct pods *pods, const struct time_slicing *t);
 
-/* If the kubelet's ID is that of a replica, splits it into `id` and `replica`. */
-void replicas_split_id(struct pod_device *p);
-
 /* The device for an ID of the kubelet, which may be that of a replica. NULL: unknown. */
 struct device *replicas_find(const struct devices *d, const char *id);
 

@@ -20,6 +20,7 @@
 
 #include "base/err.h"
 #include "base/text.h"
+#include "kubernetes/transport/pod_resources.h"
 
 enum mig_strategy { STRATEGY_NONE = 0, STRATEGY_SINGLE, STRATEGY_MIXED };
 
@@ -38,7 +39,6 @@ struct resource_name {
 };
 
 /* Keeps the list of 56 MIG devices below the kubelet's message limit of 4 MiB. */
-#define REPLICAS_MAX 1000u
 
 /* sharing.timeSlicing or sharing.mps; see replicas.h. */
 struct time_slicing {

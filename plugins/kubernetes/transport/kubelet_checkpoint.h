@@ -8,14 +8,23 @@
  * When in doubt, a device is held. It is held until the pod ends: the kubelet and the scheduler
  * count it for that long, and init containers run again when the pod's sandbox restarts.
  */
-#ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_KUBELET_CHECKPOINT_H
-#define DIVVY_KUBERNETES_DEVICE_PLUGIN_KUBELET_CHECKPOINT_H
+#ifndef DIVVY_KUBERNETES_TRANSPORT_KUBELET_CHECKPOINT_H
+#define DIVVY_KUBERNETES_TRANSPORT_KUBELET_CHECKPOINT_H
 
-struct plugin;
+struct apiserver;
 struct pods;
 struct kubelet_checkpoint;
 
-struct kubelet_checkpoint *kubelet_checkpoint_new(struct plugin *p);
+/* All members are borrowed. */
+struct kubelet_checkpoint_user {
+    const char *kubelet, *device_plugins; /* the kubelet's directories */
+    struct apiserver *api;                /* NULL: no access to the API server */
+    const char *node;
+    void (*changed)(void *arg); /* the API server has reported on the pod of an unlisted device */
+    void *arg;
+};
+
+struct kubelet_checkpoint *kubelet_checkpoint_new(const struct kubelet_checkpoint_user *user);
 /* Accepts NULL. */
 void kubelet_checkpoint_free(struct kubelet_checkpoint *u);
 

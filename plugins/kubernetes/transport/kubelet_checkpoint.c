@@ -1,5 +1,5 @@
 /* Reads the kubelet's checkpoint file, and finds out which of its pods have ended. */
-#include "kubernetes/device-plugin/kubelet_checkpoint.h"
+#include "kubernetes/transport/kubelet_checkpoint.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,10 +9,10 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "kubernetes/transport/apiserver.h"
 #include "kubernetes/transport/base64.h"
 #include "kubernetes/transport/log_once.h"
-#include "kubernetes/device-plugin/replicas.h"
-#include "kubernetes/device-plugin/internal.h"
+#include "kubernetes/transport/pod_resources.h"
 #include "base/parse/json_fields.h"
 
 #define CHECKPOINT_MAX (8u * 1024u * 1024u)
@@ -28,7 +28,7 @@ struct kubelet_allocation {
 };
 
 struct kubelet_checkpoint {
-    struct plugin *plugin;
+    struct kubelet_checkpoint_user user;
     struct kubelet_allocation *list;
     size_t count, alloc;
     struct apiserver_watch *watch;
@@ -80,7 +80,7 @@ static void read_entry(struct kubelet_checkpoint *u, const json_t *entry)
 
 static char *checkpoint_path(const struct kubelet_checkpoint *u)
 {
-    return text_fmt("%s/kubelet_internal_checkpoint", u->plugin->sockets);
+    return text_fmt("%s/kubelet_internal_checkpoint", u->user.device_plugins);
 }
 
 int kubelet_checkpoint_responses_contain(const struct kubelet_checkpoint *u, const char *word)
@@ -156,7 +156,7 @@ static void pod_changed(void *arg, enum apiserver_event news, json_t *pod)
                               apiserver_text(pod, "metadata.name"));
         }
         a->settled = !a->in_api;
-        reconcile_schedule(u->plugin, 0);
+        u->user.changed(u->user.arg);
     }
 }
 
@@ -164,7 +164,7 @@ static void pod_changed(void *arg, enum apiserver_event news, json_t *pod)
 static bool directory_is_gone(const struct kubelet_checkpoint *u,
                               const struct kubelet_allocation *a)
 {
-    auto_free char *all = text_fmt("%s/pods", u->plugin->settings.kubelet);
+    auto_free char *all = text_fmt("%s/pods", u->user.kubelet);
     auto_free char *own = text_fmt("%s/%s", all, a->uid);
     return access(all, X_OK) == 0 && access(own, F_OK) < 0 && errno == ENOENT;
 }
@@ -173,7 +173,7 @@ static bool is_listed(const struct pods *pods, const struct kubelet_allocation *
 {
     auto_free char *id = text_dup(a->id);
     struct pod_device wanted = { .resource = a->resource, .id = id };
-    replicas_split_id(&wanted);
+    pod_device_split_id(&wanted);
     for (size_t i = 0; i < pods->count; i++)
         if (pods->list[i].replica == wanted.replica && text_same(pods->list[i].id, id))
             return true;
@@ -182,7 +182,7 @@ static bool is_listed(const struct pods *pods, const struct kubelet_allocation *
 
 void kubelet_checkpoint_add_unlisted(struct kubelet_checkpoint *u, struct pods *pods)
 {
-    struct plugin *p = u->plugin;
+    const struct kubelet_checkpoint_user *p = &u->user;
     size_t listed = pods->count;
     bool relist = false; /* only a list newer than an entry shows that its pod has ended */
     for (size_t i = 0; i < u->count; i++)
@@ -208,7 +208,7 @@ void kubelet_checkpoint_add_unlisted(struct kubelet_checkpoint *u, struct pods *
                                  .container = text_dup(a->container),
                                  .uid = text_dup(a->uid),
                                  .unconfirmed = absent || (p->api && !a->pod && recent) };
-        replicas_split_id(&pods->list[pods->count - 1]);
+        pod_device_split_id(&pods->list[pods->count - 1]);
     }
     if (relist || pods->count == listed)
         apiserver_watch_stop(take_ptr(u->watch));
@@ -218,10 +218,10 @@ void kubelet_checkpoint_add_unlisted(struct kubelet_checkpoint *u, struct pods *
     }
 }
 
-struct kubelet_checkpoint *kubelet_checkpoint_new(struct plugin *p)
+struct kubelet_checkpoint *kubelet_checkpoint_new(const struct kubelet_checkpoint_user *user)
 {
     struct kubelet_checkpoint *u = mem_new(sizeof *u);
-    u->plugin = p;
+    u->user = *user;
     return u;
 }
 
