@@ -331,6 +331,7 @@ static void on_lease_written(void *arg, int code, json_t *lease, const char *why
     struct layout_request o = {
         .text = w->layout, .of_pool = true, .pool = POOL_KUBERNETES, .agreed = true
     };
+    o.no_reboot = demand_may_need_reset(&w->gpus);
     auto_json json_t *request = layout_request_to_json(&o);
     auto_free char *text = json_dumps(request, JSON_COMPACT);
     w->asking = divvyd_call_start(w->plugin->loop, w->plugin->settings.root, "POST", "/v1/layout",

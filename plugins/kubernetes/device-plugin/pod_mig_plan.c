@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "config/layout_file.h"
 #include "kubernetes/device-plugin/replicas.h"
+#include "kubernetes/transport/mig_mode_switch.h"
 #include "core/plan/fit_together.h"
 #include "core/plan/layout.h"
 #include "core/plan/predict_inventory.h"
@@ -67,11 +68,11 @@ bool demand_has(const struct demand *d, const char *profile)
     return false;
 }
 
-/* True if MIG may be enabled on this GPU. The rule is the same as for a job. */
+/* True if MIG may be enabled on this GPU. */
 static bool may_enable_mig(const struct inventory_gpu *c)
 {
     return c->gpu.mig_capable && gpu_mode_allows_slices(c->mode) && !c->has_layout &&
-           !c->mig_needs_reboot && !c->mig_mode_blocked && health_accepts_jobs(c->health.state) &&
+           !mig_mode_switch_is_blocked(c) && health_accepts_jobs(c->health.state) &&
            inventory_gpu_free(c);
 }
 
@@ -368,6 +369,14 @@ bool demand_layout(const struct inventory *inv, const struct demand *d, const ch
     moves = moves && try_position(&moved, better.items[0].ordinal);
     text_add(ret, moves ? moved.layout.buf : alone.layout.buf);
     return true;
+}
+
+bool demand_may_need_reset(const struct inventory *inv)
+{
+    for (const struct inventory_gpu *c = inv->gpus; c < inv->gpus + inv->gpu_count; c++)
+        if (is_open(c) && !c->gpu.mig_now && gpu_model_mig_needs_reset(&c->gpu.gpu_model))
+            return true;
+    return false;
 }
 
 bool demand_may_change(const struct inventory *inv)

@@ -57,6 +57,9 @@ struct waiting_demands {
 bool demand_layout(const struct inventory *inv, const struct demand *d, const char *profile,
                    struct waiting_demands waiting, struct text *ret);
 
+/* True if a layout for a pod could enable MIG on a GPU that needs a reset for it. */
+bool demand_may_need_reset(const struct inventory *inv);
+
 /* True if a GPU is being reconfigured or is about to be, so that there may soon be room. */
 bool demand_may_change(const struct inventory *inv);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/plan/mig_occupancy.h"
+#include "kubernetes/transport/mig_mode_switch.h"
 
 #define WHOLE "card"
 
@@ -226,7 +227,7 @@ static void add(struct offering *x, const struct profile *p, uint32_t start, boo
 static bool may_have_mig(const struct inventory_gpu *c, bool on)
 {
     bool never = c->mode == (on ? MODE_WHOLE : MODE_SLICES);
-    return !never && (c->gpu.mig_now == on || !(c->mig_needs_reboot || c->mig_mode_blocked));
+    return !never && (c->gpu.mig_now == on || !mig_mode_switch_is_blocked(c));
 }
 
 /* Adds one GPU instance, whose slices are adjacent in the list. Returns the index after them. */

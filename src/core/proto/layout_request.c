@@ -35,12 +35,16 @@ static const struct json_row request_rows[] = {
     { "wait", REQUEST(wait) },
     { "agreed", REQUEST(agreed) },
     { "move_idle", REQUEST(move_idle) },
+    { "no_reboot", REQUEST(no_reboot) },
     { NULL },
 };
 
 json_t *layout_request_to_json(const struct layout_request *o)
 {
-    return json_table_write(request_rows, o);
+    json_t *j = json_table_write(request_rows, o);
+    if (!o->no_reboot)
+        (void)json_object_del(j, "no_reboot"); /* an older divvyd rejects the key */
+    return j;
 }
 
 int layout_request_from_json(json_t *j, struct layout_request *ret, struct err *e)

@@ -26,6 +26,7 @@ struct layout_request {
     bool wait;      /* wait for current holders, and start no new jobs meanwhile */
     bool agreed;    /* the user allows destroying idle slices and changing MIG mode */
     bool move_idle; /* idle slices may be recreated at other positions */
+    bool no_reboot; /* undo a MIG mode change that would wait for a reboot */
 };
 
 #define LAYOUT_REQUEST_INIT                                                                        \

@@ -267,6 +267,13 @@ static void on_reconfig_done(struct daemon *d, struct reconfig *c)
     apply_done(&over);
 }
 
+/* A mode that changed at the next boot would surprise the pods that use the GPU until then. */
+static void forbid_reboot_for_pod(struct lease_entry *l)
+{
+    if (text_same(l->lease.kind, gpu_pool_name(POOL_KUBERNETES)))
+        l->reconfig.apply.resets = APPLY_RESET_REQUIRED;
+}
+
 /* Saves the placement first, so that a divvyd restarted during the reconfiguration finds it. */
 bool lease_entry_allocate(struct daemon *d, struct lease_entry *l, struct placement *take,
                           struct plan *plan)
@@ -278,6 +285,7 @@ bool lease_entry_allocate(struct daemon *d, struct lease_entry *l, struct placem
     bool kept = commit_begin_write(d) &&
                 lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e);
     bool begun = !plan->count || reconfig_begin_for(d, &l->reconfig, plan, who, on_reconfig_done);
+    forbid_reboot_for_pod(l);
     if (begun && !plan->count)
         grant_lease(d, l);
     plan_done(plan);
