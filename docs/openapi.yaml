@@ -316,7 +316,9 @@ paths:
         consulting Divvy. The offer replaces the previous one of the same kind and expires after
         `for_ms`. An offered slice is not destroyed. If a new layout has no room for it, the
         inventory marks it as `leaving`; remove it from the scheduler's list, and then send a new
-        offer without it.
+        offer without it. An offer of kind `kubernetes` can also have a GPU's UUID with the suffix
+        `::complete`. In mode `auto`, the slices of that GPU that the offer omits are then not
+        `adopted`, so leases can replace them.
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/Offer"}}}

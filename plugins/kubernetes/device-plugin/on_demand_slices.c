@@ -432,6 +432,18 @@ static void on_node(void *arg, int code, json_t *node, const char *why)
     w->leasing = apiserver_request(w->plugin->api, "POST", path, lease, on_lease_written, w);
 }
 
+/* A pod that an earlier plugin admitted may have neither a process nor a lease. */
+static void hold_assigned_slices(const struct plugin *p, struct inventory *inv)
+{
+    bool knows_all = p->pods.listed_us && !p->pods.incomplete && !p->silence[0];
+    for (struct inventory_gpu *c = inv->gpus; c < inv->gpus + inv->gpu_count; c++)
+        for (size_t i = 0; i < c->gpu.slice_count; i++) {
+            bool in_doubt = c->slices[i].adopted && !knows_all;
+            if (in_doubt || pods_find(&p->pods, c->gpu.slices[i].uuid))
+                c->slices[i].holder.kind = HOLDER_LEASE;
+        }
+}
+
 static void on_inventory(void *arg, int code, const char *text)
 {
     struct pending_pods *w = arg;
@@ -448,6 +460,7 @@ static void on_inventory(void *arg, int code, const char *text)
         back_off(w);
         return;
     }
+    hold_assigned_slices(w->plugin, &w->gpus);
     w->all = in_slices(w->plugin, with_reservations(w, pod));
     const struct demand own = in_slices(w->plugin, pod->demand);
     const char *profile = demand_missing(&w->gpus, &w->all);

@@ -95,13 +95,14 @@ static bool is_idle(const struct inventory_gpu *c, size_t slice)
 }
 
 /*
- * True if the slice may be destroyed. As for jobs, an adopted slice stays unless the GPU has an
- * administrator's layout. `in_use` is ignored: it is set for every slice that the kubelet offers,
+ * True if the slice may be destroyed. Another program's slice stays in mode slices, unless it has
+ * become part of a layout. `in_use` is ignored: it is set for every slice that the kubelet offers,
  * and divvyd waits for the withdrawal.
  */
 static bool may_destroy(const struct inventory_gpu *c, size_t slice)
 {
-    return is_idle(c, slice) && (!c->slices[slice].adopted || c->has_layout);
+    bool is_ours = !c->slices[slice].adopted || c->has_layout || c->mode == MODE_AUTO;
+    return is_ours && is_idle(c, slice);
 }
 
 /* `gone` has one bit for each slice that may be destroyed. */

@@ -202,6 +202,11 @@ static bool has_claim(const struct offer_rules *rules, const struct holder *h)
     return false;
 }
 
+static bool is_assigned(const struct offer_rules *rules, const char *uuid)
+{
+    return rules->assigned && pods_find(rules->assigned, uuid);
+}
+
 static enum offer_state state_of(const struct offering *x, uint32_t units)
 {
     const struct inventory_gpu *c = x->gpu;
@@ -244,6 +249,7 @@ static size_t add_instance(struct offering *x, size_t first)
         held = held || claim;
         others = others || (part->holder.kind != HOLDER_NOBODY && !claim);
         others = others || (part->leaving && !claim);
+        others = others || is_assigned(x->rules, c->gpu.slices[i].uuid);
         kept = kept || part->adopted || (part->in_use && !claim);
         if (!health_accepts_jobs(part->health.state))
             x->unhealthy |= ((UINT32_C(1) << s->units) - 1) << s->start;
@@ -318,7 +324,7 @@ void offers_of_gpu(const struct inventory_gpu *c, const struct offer_rules *rule
     bool changes = rules->counters && !c->has_layout && !c->reconfig_paused;
     ret->count = ret->counter_count = 0;
     ret->mem_bytes = rules->counters ? memory_total(&c->gpu) : 0;
-    if (c->holder.kind != HOLDER_NOBODY && !held)
+    if (!held && (c->holder.kind != HOLDER_NOBODY || is_assigned(rules, c->gpu.uuid)))
         return; /* another holder has the whole GPU */
     x.can_create = partitionable && changes && may_have_mig(c, true);
     for (size_t i = 0; c->gpu.mig_now && i < c->gpu.slice_count;)

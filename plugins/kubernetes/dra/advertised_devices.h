@@ -8,8 +8,8 @@
  * created; the counters admit exactly the sets of slices that core/plan does. The scheduler takes
  * the first fit, so placements that leave the most room come first.
  *
- * Some slices are fixed: those of an administrator's layout, those that Divvy adopted, and those of
- * other holders. Their part is subtracted from the counters' totals. An idle fixed slice is offered
+ * Some slices are fixed: those of an administrator's layout, adopted ones (assigned_slices.h), and
+ * those of other holders. Their part is subtracted from the counters' totals. An idle fixed slice is offered
  * as it is and consumes none of them. If the API server does not support counters, nothing would
  * keep overlapping slices apart, so all existing slices are fixed and no others are offered.
  *
@@ -24,6 +24,7 @@
 #define DIVVY_KUBERNETES_DRA_ADVERTISED_DEVICES_H
 
 #include "core/gpu/inventory.h"
+#include "kubernetes/transport/pod_resources.h"
 
 #define OFFER_NAME_SIZE 64u /* a DNS label, with the NUL */
 #define OFFERS_MAX 64u      /* the limit of a ResourceSlice with counters */
@@ -63,6 +64,7 @@ struct offer_rules {
     bool closed;            /* accept no new pods: divvyd is down, or NVIDIA's plugin is running */
     const uint64_t *leases; /* IDs of the leases that belong to claims */
     size_t lease_count;
+    const struct pods *assigned; /* by a device plugin, so not offered; may be NULL */
 };
 
 /* `ret` borrows from `c`. */

@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/parse/pci_address.h"
+#include "kubernetes/dra/assigned_slices.h"
 #include "kubernetes/dra/claim_codec.h"
 #include "kubernetes/dra/internal.h"
 #include "kubernetes/transport/log_once.h"
@@ -55,8 +56,9 @@ static void publish(void *arg)
     const struct resource_slices_format *form = publish_format(d->publisher);
     struct offer_rules rules = { .closed = d->divvyd_down || d->taken,
                                  .leases = d->leases,
-                                 .lease_count = d->lease_count };
-    if (!form || !d->seen || d->retired)
+                                 .lease_count = d->lease_count,
+                                 .assigned = assigned_slices_pods(d->assigned) };
+    if (!form || !d->seen || !rules.assigned || d->retired)
         return;
     publish_server_features(d->publisher, &rules);
     json_t *objects = json_array();
@@ -73,6 +75,14 @@ static void publish(void *arg)
         resource_slices_of_gpu(&d->gpus.gpus[i], &offers, &own, objects);
     }
     publish_set(d->publisher, objects);
+}
+
+/* A new inventory is published only with its leases, which tell the claims from other holders. */
+static void on_assigned_slices(void *arg)
+{
+    const struct driver *d = arg;
+    if (!d->asking)
+        publish(arg);
 }
 
 /* The kubelet keeps a connection to each driver from the time that it registers it. */
@@ -138,6 +148,8 @@ static void seen(void *arg, const char *text)
         log_line(LOG_ERROR, "%s", e.text);
         return;
     }
+    if (!d->seen)
+        assigned_slices_refresh(d->assigned);
     inventory_done(&d->gpus);
     d->gpus = gpus;
     divvyd_call_cancel(d->asking);
@@ -260,6 +272,7 @@ int driver_open(struct loop *l, const struct driver_settings *s, struct apiserve
         const struct publisher_callbacks user = { .known = publish, .serves = serves, .arg = d };
         d->publisher = publish_new(l, api, s->node, s->evict, &user);
         d->sweep = sweep_new(l, api, s->root);
+        d->assigned = assigned_slices_new(d, on_assigned_slices);
         d->inventory_watch = inventory_watch_new(l, s->root, seen, d);
         r = serve(d, e);
     }
@@ -302,6 +315,7 @@ void driver_close(struct driver *d)
     divvyd_call_cancel(d->asking);
     publish_free(d->publisher);
     sweep_free(d->sweep);
+    assigned_slices_free(d->assigned);
     inventory_done(&d->gpus);
     dir_watch_stop(&d->dirs);
     if (d->lock >= 0)

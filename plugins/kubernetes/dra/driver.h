@@ -2,15 +2,16 @@
  * driver.h - the DRA driver, which connects divvyd, the kubelet and the API server.
  *
  * The Kubernetes scheduler chooses a placement on a GPU, and Divvy creates the slice when the pod
- * arrives. Four parts share one event loop:
+ * arrives. Five parts share one event loop:
  *
- *     driver.c       turns divvyd's inventory into ResourceSlices
- *     publish.c      keeps those objects up to date in the API server
- *     prepare.c      acquires and releases leases for the kubelet's claims
- *     lease_sweep.c  releases leases that the kubelet forgot to unprepare
+ *     driver.c           turns divvyd's inventory into ResourceSlices
+ *     publish.c          keeps those objects up to date in the API server
+ *     prepare.c          acquires and releases leases for the kubelet's claims
+ *     lease_sweep.c      releases leases that the kubelet forgot to unprepare
+ *     assigned_slices.c  finds the slices that pods got from an earlier device plugin
  *
  * The driver keeps nothing on disk: the API server has the claims, and divvyd the leases and GPUs.
- * It never calls the kubelet, which discovers it by a socket in `plugins_registry`.
+ * The kubelet discovers it by a socket in `plugins_registry`.
  */
 #ifndef DIVVY_KUBERNETES_DRA_DRIVER_H
 #define DIVVY_KUBERNETES_DRA_DRIVER_H

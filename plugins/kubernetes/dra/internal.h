@@ -36,6 +36,7 @@ struct driver {
     size_t lease_count, lease_alloc;
     struct publisher *publisher;
     struct sweep *sweep;
+    struct assigned_slices *assigned;
 };
 
 /* The GPU of a DRA pool name, or NULL. */

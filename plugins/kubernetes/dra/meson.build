@@ -5,6 +5,7 @@ dra_messages_lib = static_library('dra_messages', dra_messages, c_args: '-w',
   dependencies: protobuf_c_dep)
 dra = static_library('dra',
   dra_messages[1],
+  'assigned_slices.c',
   'claim_codec.c',
   'driver.c',
   'lease_sweep.c',

@@ -51,7 +51,7 @@ static void remove_at(struct kubelet_checkpoint *u, size_t i)
 static void read_device(struct kubelet_checkpoint *u, const json_t *entry, const char *id)
 {
     const char *uid = apiserver_text(entry, "PodUID");
-    if (!id || !uid[0] || !(text_starts(id, "MIG-") || text_starts(id, "GPU-")))
+    if (!id || !uid[0] || !pod_device_id_is_uuid(id))
         return;
     for (size_t i = 0; i < u->count; i++)
         if (text_same(u->list[i].uid, uid) && text_same(u->list[i].id, id)) {

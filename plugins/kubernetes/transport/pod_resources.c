@@ -9,6 +9,13 @@
 #include "kubernetes/transport/node_object.h"
 #include "pod_resources.pb-c.h"
 
+#define NVIDIA_DRA_DRIVER "gpu.nvidia.com"
+
+bool pod_device_id_is_uuid(const char *id)
+{
+    return text_starts(id, "MIG-") || text_starts(id, "GPU-");
+}
+
 void pod_device_split_id(struct pod_device *p)
 {
     char *mark = strstr(p->id, SHARES_ID_SEPARATOR);
@@ -40,8 +47,25 @@ const struct pod_device *pods_find(const struct pods *p, const char *id)
     return NULL;
 }
 
+static bool has_nvidia_claim(const Kubelet__Container *c)
+{
+    for (size_t i = 0; i < c->n_claims; i++)
+        for (size_t k = 0; k < c->claims[i]->n_devices; k++)
+            if (text_same(c->claims[i]->devices[k]->driver, NVIDIA_DRA_DRIVER))
+                return true;
+    return false;
+}
+
+static bool is_unidentified_gpu(const struct pod_device *p)
+{
+    bool is_gpu =
+        text_starts(p->resource, "nvidia.com/gpu") || text_starts(p->resource, "nvidia.com/mig-");
+    return is_gpu && !pod_device_id_is_uuid(p->id);
+}
+
 static void add_container(struct pods *p, const Kubelet__Pod *pod, const Kubelet__Container *c)
 {
+    p->incomplete |= has_nvidia_claim(c);
     for (size_t i = 0; i < c->n_devices; i++)
         for (size_t k = 0; k < c->devices[i]->n_ids; k++) {
             ARRAY_ROOM(p->list, p->alloc, p->count + 1);
@@ -51,6 +75,7 @@ static void add_container(struct pods *p, const Kubelet__Pod *pod, const Kubelet
                                      .pod = text_fmt("%s/%s", pod->namespace_, pod->name),
                                      .container = text_dup(c->name) };
             pod_device_split_id(&p->list[p->count - 1]);
+            p->incomplete |= is_unidentified_gpu(&p->list[p->count - 1]);
         }
 }
 

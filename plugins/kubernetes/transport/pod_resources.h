@@ -32,6 +32,7 @@ struct pods {
     struct pod_device *list;
     size_t count, alloc;
     int64_t listed_us; /* when the list was requested (boot time); 0: no response yet */
+    bool incomplete;   /* a pod has an NVIDIA device that is not named by UUID; it could be any */
 };
 
 #define PODS_INIT                                                                                  \
@@ -44,6 +45,8 @@ const struct pod_device *pods_find(const struct pods *p, const char *id);
 /* Parses a PodResources List response. -EPROTO. `ret` is filled only on success. */
 int pods_read(const void *message, size_t len, int64_t asked_us, struct pods *ret, struct err *e);
 
+/* True if the kubelet's ID names a GPU or a slice. */
+bool pod_device_id_is_uuid(const char *id);
 /* If the kubelet's ID is that of a replica, splits it into `id` and `replica`. */
 void pod_device_split_id(struct pod_device *p);
 

@@ -10,9 +10,10 @@
 #include "core/proto/lease.h"
 
 #define OFFER_DEVICES_MAX 1024u
-#define OFFER_CONTAINERS_MAX 1024u /* per lease */
-#define OFFER_SHARES "::"          /* suffix of a GPU's UUID */
-#define OFFER_MPS "::mps."         /* follows a GPU's UUID, before the number of its replicas */
+#define OFFER_CONTAINERS_MAX 1024u  /* per lease */
+#define OFFER_SHARES "::"           /* suffix of a GPU's UUID */
+#define OFFER_MPS "::mps."          /* follows a GPU's UUID, before the number of its replicas */
+#define OFFER_COMPLETE "::complete" /* follows a GPU's UUID: no pod has any other of its slices */
 #define OFFER_MAX_US (10 * CLOCK_MINUTE)
 
 struct offer {

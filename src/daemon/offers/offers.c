@@ -133,14 +133,26 @@ static void keep_from_others(struct inventory_gpu *c, const char *by)
         (void)snprintf(c->reserved, sizeof c->reserved, "%s may still give it to somebody", by);
 }
 
+/* True if Kubernetes has listed all of the GPU's slices that it has assigned without a lease. */
+static bool may_replace_unlisted(const struct daemon *d, const struct inventory_gpu *c)
+{
+    if (c->pool != POOL_KUBERNETES || c->mode != MODE_AUTO)
+        return false;
+    auto_free char *complete = text_fmt("%s" OFFER_COMPLETE, c->gpu.uuid);
+    return text_same(offers_scheduler_of(d, complete), gpu_pool_name(POOL_KUBERNETES));
+}
+
 void offers_mark(struct daemon *d)
 {
     for (size_t i = 0; d->offers && i < gpus_cached_inventory(d)->gpu_count; i++) {
         struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
         keep_from_others(c, offers_scheduler_of(d, c->gpu.uuid));
+        bool replaces = may_replace_unlisted(d, c);
         for (size_t k = 0; k < c->gpu.slice_count; k++) {
             const char *by = offers_scheduler_of(d, c->gpu.slices[k].uuid);
             c->slices[k].in_use = c->slices[k].in_use || by;
+            if (replaces && !by)
+                c->slices[k].adopted = false;
             keep_from_others(c, by);
         }
     }

@@ -9,6 +9,9 @@
  * an offer without it, and only then is it destroyed. A pod that got there first keeps it until it
  * ends. The last offer is saved in the database, so that a restarted divvyd destroys nothing before
  * the plugin reports again.
+ *
+ * The DRA driver offers only the slices that an earlier device plugin gave to pods. While it calls
+ * that list complete (OFFER_COMPLETE), the other slices of a GPU in mode auto count as Divvy's own.
  */
 #ifndef DIVVY_DAEMON_OFFERS_OFFERS_H
 #define DIVVY_DAEMON_OFFERS_OFFERS_H
