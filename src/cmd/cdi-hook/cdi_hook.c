@@ -4,6 +4,7 @@
  *
  * --print: runs inside the container instead, and writes the new cache to standard output.
  * --compat=DRIVER: prefers the image's CUDA compatibility libraries if their branch is newer.
+ * With this option, LIBRARY is optional.
  *
  * It runs as root on an untrusted image, before any process of the container. So it executes
  * nothing, follows no link out of the image and writes to no volume. A failure is only a warning:
@@ -67,6 +68,14 @@ static char **newer_libraries(int root, long driver_branch)
     return found;
 }
 
+static bool has_newer_libraries(int root, long driver_branch)
+{
+    char **found = newer_libraries(root, driver_branch);
+    bool has = found != NULL;
+    strv_free(found);
+    return has;
+}
+
 static int update_cache(char *const *driver, bool print, long branch, struct err *e)
 {
     AUTO(text) struct text cache = TEXT_INIT;
@@ -76,6 +85,8 @@ static int update_cache(char *const *driver, bool print, long branch, struct err
     auto_close int root = print ? open("/", O_RDONLY | O_CLOEXEC) : open_root(e);
     if (root < 0)
         return root;
+    if (!*driver && !has_newer_libraries(root, branch))
+        return 0;
     auto_close int etc = openat(root, "etc", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (etc < 0)
         return err_sys(e, "cannot open the container's /etc");
@@ -86,9 +97,8 @@ static int update_cache(char *const *driver, bool print, long branch, struct err
         return err_set(e, -EINVAL, "/etc/" CACHE " is not a regular file");
     int r = exists ? file_read(etc, CACHE, LDCACHE_MAX_BYTES, &old, &len, e) : 0;
     char **libraries = branch ? newer_libraries(root, branch) : NULL;
-    do /* the linker takes the first of a name */
+    for (; *driver; driver++) /* the linker takes the first of a name */
         strv_add(&libraries, *driver);
-    while (*++driver);
     if (r == 0)
         r = ldcache_add(old, len, libraries, &cache, e);
     strv_free(libraries);
@@ -101,10 +111,11 @@ int main(int argc, char **argv)
 {
     struct err e = ERR_INIT;
     bool print = argc > 1 && text_same(argv[1], "--print");
-    bool compat = argc > 2 && text_starts(argv[1 + print], "--compat=");
+    bool compat = argc > 1 + print && text_starts(argv[1 + print], "--compat=");
     long branch = compat ? strtol(argv[1 + print] + strlen("--compat="), NULL, 10) : 0;
     int first = 1 + print + compat;
-    if (argc <= first || argv[first][0] != '/') {
+    bool is_valid = argc > first ? argv[first][0] == '/' : compat && !print;
+    if (!is_valid) {
         fputs("usage: divvy-cdi-hook LIBRARY... (container runtimes call it; see divvy cdi)\n",
               stderr);
         return 2;

@@ -1,5 +1,4 @@
 /* Containerized jobs, and the CDI specification for other container runtimes. */
-#include "core/gpu/unified_memory.h"
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -102,17 +101,12 @@ static const struct cdi_facts *driver_files(const struct daemon *d)
     return &known->files;
 }
 
-/* CUDA's forward compatibility libraries fail on desktop GPUs, and would bypass the shim. */
 static bool allows_compat(const struct daemon *d, const struct jobdir_spec *s)
 {
-    static const char *const desktop[] = { "GeForce", "RTX", "TITAN", "Quadro" };
     for (size_t i = 0; i < s->place.count; i++) {
         const struct gpu_record *g = gpus_find(d, s->place.items[i].gpu_uuid);
-        if (!g || gpu_model_is_unified(&g->last.gpu_model))
+        if (!g || !cdi_model_allows_compat(&g->last.gpu_model))
             return false;
-        for (size_t k = 0; k < ARRAY_LEN(desktop); k++)
-            if (strstr(g->last.gpu_model.name, desktop[k]))
-                return false;
     }
     return !s->shim.directory && !s->job.request.mps;
 }
@@ -124,16 +118,13 @@ static void bind_driver(const struct daemon *d, struct jobdir_spec *s)
         "%.*s" CDI_OWN_HOOK, (int)(file_base_name(d->paths.supervisor) - d->paths.supervisor),
         d->paths.supervisor);
     if (f->file_count && access(hook, X_OK) == 0)
-        strv_add(&s->driver_hook, hook);
-    if (s->driver_hook && allows_compat(d, s))
-        strv_add_take(&s->driver_hook, text_fmt("--compat=%s", gpus_driver_version(d)));
+        s->driver_hook =
+            cdi_hook_command(hook, f, allows_compat(d, s) ? gpus_driver_version(d) : NULL);
     for (size_t i = 0; i < f->file_count && i < JOBDIR_BINDS_MAX; i++) {
         const char *path = f->files[i].path;
         auto_free char *host = file_under(d->paths.driver_root, f->files[i].real);
         if (!strchr(host, ':') && !strchr(path, ':'))
             strv_add_take(&s->binds, text_fmt("%s:%s", host, path));
-        if (s->driver_hook && text_starts(path, CDI_MULTIARCH "/"))
-            strv_add(&s->driver_hook, path);
     }
 }
 
@@ -204,6 +195,7 @@ static char *spec_inputs(const struct daemon *d)
         const struct gpu *c = &gpus_cached_inventory(d)->gpus[i].gpu;
         text_addf(&t, "\n%s gpu%u minor %u %s %d%d", c->uuid, c->ordinal, c->minor,
                   gpu_health_name(c->health), c->mig_now, changes_mode(d, c));
+        text_add(&t, cdi_gpu_allows_compat(&gpus_cached_inventory(d)->gpus[i]) ? " compat" : "");
         for (size_t k = 0; k < c->slice_count; k++) {
             const struct slice *s = &c->slices[k];
             text_addf(&t, " %u/%u=%s", s->gi, s->ci, s->uuid);

@@ -49,8 +49,9 @@ struct cdi_facts {
     char *driver_root; /* as container runtimes see it */
     struct device_numbers numbers;
     struct graphics_nodes graphics;
-    bool modeset; /* /dev/nvidia-modeset exists */
-    char *hook;   /* updates the linker cache: NVIDIA's hook, else CDI_OWN_HOOK, else NULL */
+    bool modeset;   /* /dev/nvidia-modeset exists */
+    char *hook;     /* updates the linker cache: NVIDIA's hook, else CDI_OWN_HOOK, else NULL */
+    char *own_hook; /* CDI_OWN_HOOK, or NULL */
     struct cdi_file *files;
     size_t file_count, file_alloc;
 };
@@ -81,6 +82,19 @@ int cdi_open_in_root(int root, const char *path, int flags);
 
 /* A file of this process as container runtimes see it; see DIVVY_CDI_ROOT. The caller frees it. */
 char *cdi_node_path(const char *driver_root, const char *path);
+
+/* False for the GPU models on which CUDA's forward compatibility libraries fail. */
+bool cdi_model_allows_compat(const struct gpu_model *b);
+/* False also if the containers on this GPU may use the CUDA shim or MPS. */
+bool cdi_gpu_allows_compat(const struct inventory_gpu *c);
+
+/*
+ * The command line of CDI_OWN_HOOK, for jobs and for the specification. It begins with `program`,
+ * and adds the libraries of `f` (NULL: none) to the container's linker cache. With `compat_driver`,
+ * the node's driver version, the image's newer compatibility libraries come first. They would bypass
+ * the CUDA shim and fail under MPS, so pass NULL for those. Free it with strv_free.
+ */
+char **cdi_hook_command(const char *program, const struct cdi_facts *f, const char *compat_driver);
 
 /*
  * Builds the specification for all healthy non-MIG GPUs and all slices. Returns a new reference, or

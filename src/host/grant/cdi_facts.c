@@ -39,6 +39,7 @@ void cdi_facts_done(struct cdi_facts *f)
     device_numbers_done(&f->numbers);
     graphics_nodes_done(&f->graphics);
     free(f->hook);
+    free(f->own_hook);
     *f = (struct cdi_facts)CDI_FACTS_INIT;
 }
 
@@ -199,22 +200,33 @@ static bool is_program(const char *root, const char *path)
     return here && stat(here, &st) == 0 && S_ISREG(st.st_mode) && access(here, X_OK) == 0;
 }
 
-/* The runtime executes the hook on the node; if it is missing, every container fails. */
-static char *find_hook(const char *driver_root)
+/* The runtime executes a hook on the node; if it is missing, every container fails. */
+static char *find_on_node(const char *driver_root, const char *const *candidates, size_t count)
 {
     auto_free char *root = node_root(driver_root);
-    auto_free char *own = installation_path(INSTALLED_LIBEXEC, CDI_OWN_HOOK);
-    const char *const candidates[] = {
-        getenv("NVIDIA_CDI_HOOK_PATH"),
-        "/usr/bin/nvidia-cdi-hook",
-        "/usr/local/nvidia/toolkit/nvidia-cdi-hook", /* the GPU Operator's */
-        own,
-        ("/var/lib/divvy/" CDI_OWN_HOOK), /* copied by divvyd's pod */
-    };
-    for (size_t i = 0; i < ARRAY_LEN(candidates); i++)
+    for (size_t i = 0; i < count; i++)
         if (is_program(root, candidates[i]))
             return text_dup(candidates[i]);
     return NULL;
+}
+
+static char *find_own_hook(const char *driver_root)
+{
+    auto_free char *installed = installation_path(INSTALLED_LIBEXEC, CDI_OWN_HOOK);
+    const char *const candidates[] = {
+        installed, ("/var/lib/divvy/" CDI_OWN_HOOK), /* copied by divvyd's pod */
+    };
+    return find_on_node(driver_root, candidates, ARRAY_LEN(candidates));
+}
+
+static char *find_hook(const char *driver_root)
+{
+    const char *const candidates[] = {
+        getenv("NVIDIA_CDI_HOOK_PATH"), "/usr/bin/nvidia-cdi-hook",
+        "/usr/local/nvidia/toolkit/nvidia-cdi-hook", /* the GPU Operator's */
+    };
+    char *nvidia = find_on_node(driver_root, candidates, ARRAY_LEN(candidates));
+    return nvidia ? nvidia : find_own_hook(driver_root);
 }
 
 /* ---- public interface ---- */
@@ -249,11 +261,12 @@ char *cdi_node_path(const char *driver_root, const char *path)
 void cdi_facts_fingerprint(const char *driver_root, struct text *t)
 {
     auto_free char *path = file_under(driver_root, "/proc/devices");
-    auto_free char *hook = find_hook(driver_root);
+    auto_free char *hook = find_hook(driver_root), *own_hook = find_own_hook(driver_root);
     auto_free char *devices = NULL;
     if (file_read(AT_FDCWD, path, DEVICES_MAX_BYTES, &devices, NULL, NULL) == 0)
         text_add(t, devices);
     text_add(t, hook ? hook : "-");
+    text_add(t, own_hook ? own_hook : "-");
     add_change_time(t, driver_root, "/dev");
     add_change_time(t, driver_root, "/dev/dri");
     add_change_time(t, driver_root, "/usr/bin");
@@ -274,6 +287,7 @@ int cdi_facts_read(const char *driver_root, const char *driver_version, struct c
     graphics_nodes_read(driver_root, &f.graphics);
     const char *seen_root = getenv("DIVVY_CDI_ROOT");
     f.hook = find_hook(driver_root);
+    f.own_hook = find_own_hook(driver_root);
     find_files(&f, driver_version);
     if (seen_root && seen_root[0]) {
         free(f.driver_root);

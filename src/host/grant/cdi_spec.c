@@ -10,7 +10,10 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/parse/json_fields.h"
+#include "base/strv.h"
+#include "core/gpu/unified_memory.h"
 
 #define MODESET_MINOR 254
 
@@ -65,14 +68,73 @@ static json_t *nodes_to_json(const struct cdi_facts *f, const struct grant *g)
     return nodes;
 }
 
+/* ---- hooks ---- */
+
+bool cdi_model_allows_compat(const struct gpu_model *b)
+{
+    static const char *const desktop[] = { "GeForce", "RTX", "TITAN", "Quadro" };
+    for (size_t i = 0; i < ARRAY_LEN(desktop); i++)
+        if (strstr(b->name, desktop[i]))
+            return false;
+    return !gpu_model_is_unified(b);
+}
+
+bool cdi_gpu_allows_compat(const struct inventory_gpu *c)
+{
+    bool has_shim = c->shim_available && (c->mode == MODE_SHARED || c->share_count);
+    return cdi_model_allows_compat(&c->gpu.gpu_model) && !has_shim && !c->pod_mps.replicas;
+}
+
+char **cdi_hook_command(const char *program, const struct cdi_facts *f, const char *compat_driver)
+{
+    char **command = NULL;
+    strv_add(&command, program);
+    if (compat_driver)
+        strv_add_take(&command, text_fmt("--compat=%s", compat_driver));
+    for (size_t i = 0; f && i < f->file_count; i++)
+        if (text_starts(f->files[i].path, CDI_MULTIARCH "/"))
+            strv_add(&command, f->files[i].path);
+    return command;
+}
+
+static json_t *own_hook_args(const struct cdi_facts *f, const char *compat_driver)
+{
+    char **command = cdi_hook_command(CDI_OWN_HOOK, f, compat_driver);
+    json_t *args = json_strv(command);
+    strv_free(command);
+    return args;
+}
+
+static json_t *one_hook(const char *path, json_t *take_args)
+{
+    json_t *j = json_object();
+    json_put_text(j, "hookName", "createContainer");
+    json_put_text(j, "path", path);
+    json_put(j, "args", take_args);
+    return json_pack("[o]", j);
+}
+
+/*
+ * Forward compatibility depends on the GPU, so it is a hook of the device. That runs after the
+ * common hook, which may be NVIDIA's. NULL: there is none.
+ */
+static json_t *compat_hooks(const struct cdi_facts *f, const char *driver_version)
+{
+    if (!f->file_count || !f->own_hook)
+        return NULL;
+    return one_hook(f->own_hook, own_hook_args(NULL, driver_version));
+}
+
 /* ---- devices ---- */
 
-static void add_device(json_t *devices, const char *name, json_t *nodes)
+static void add_device(json_t *devices, const char *name, json_t *nodes, json_t *hooks)
 {
     json_t *j = json_object();
     json_t *edits = json_object();
     json_put_text(j, "name", name);
     json_put(edits, "deviceNodes", json_incref(nodes));
+    if (hooks)
+        json_put(edits, "hooks", json_incref(hooks));
     json_put(j, "containerEdits", edits);
     json_add(devices, j);
 }
@@ -95,7 +157,7 @@ static char *nvidia_name(const struct gpu *c, const struct allocation *p)
  * the driver does not list every node it needs.
  */
 static void add_allocation(json_t *devices, const struct cdi_facts *f, const struct gpu *c,
-                           const struct allocation *p, struct grant *all)
+                           const struct allocation *p, json_t *hooks, struct grant *all)
 {
     AUTO(grant) struct grant g = GRANT_INIT;
     AUTO(text) struct text name = TEXT_INIT;
@@ -107,27 +169,27 @@ static void add_allocation(json_t *devices, const struct cdi_facts *f, const str
     grant_drm(&f->graphics, c, p, all);
     auto_json json_t *nodes = nodes_to_json(f, &g);
     grant_cdi_name(&name, p);
-    add_device(devices, name.buf, nodes);
-    add_device(devices, number, nodes);
+    add_device(devices, name.buf, nodes, hooks);
+    add_device(devices, number, nodes, hooks);
     /* Drivers before 470 name slices MIG-GPU-…/3/0, which is not a valid CDI name. */
     if (p->uuid[0] && !strchr(p->uuid, '/'))
-        add_device(devices, p->uuid, nodes);
+        add_device(devices, p->uuid, nodes, hooks);
 }
 
-static void add_gpu(json_t *devices, const struct cdi_facts *f, const struct gpu *c,
+static void add_gpu(json_t *devices, const struct cdi_facts *f, const struct gpu *c, json_t *hooks,
                     struct grant *all)
 {
     if (c->health != GPU_OK)
         return;
     if (!c->mig_now) {
         struct allocation whole = allocation_of_gpu(c);
-        add_allocation(devices, f, c, &whole, all);
+        add_allocation(devices, f, c, &whole, hooks, all);
         return;
     }
     for (size_t i = 0; i < c->slice_count; i++) {
         struct allocation slice = allocation_of_slice(c, &c->slices[i], 0);
         if (slice.uuid[0])
-            add_allocation(devices, f, c, &slice, all);
+            add_allocation(devices, f, c, &slice, hooks, all);
     }
 }
 
@@ -167,15 +229,6 @@ static size_t dir_len(const char *path)
     return slash ? (size_t)(slash - path) : 0;
 }
 
-static json_t *own_hook_args(const struct cdi_facts *f)
-{
-    json_t *args = json_pack("[s]", CDI_OWN_HOOK);
-    for (size_t i = 0; i < f->file_count; i++)
-        if (text_starts(f->files[i].path, CDI_MULTIARCH "/"))
-            json_add(args, json_string(f->files[i].path));
-    return args;
-}
-
 static json_t *nvidia_hook_args(const struct cdi_facts *f, const char *program)
 {
     json_t *args = strcmp(program, "nvidia-ctk") == 0
@@ -197,16 +250,12 @@ static json_t *nvidia_hook_args(const struct cdi_facts *f, const char *program)
 }
 
 /* Adds the libraries to the image's linker cache. */
-static json_t *cache_hook(const struct cdi_facts *f)
+static json_t *cache_hooks(const struct cdi_facts *f)
 {
     const char *program = f->hook + dir_len(f->hook) + 1;
     json_t *args =
-        strcmp(program, CDI_OWN_HOOK) == 0 ? own_hook_args(f) : nvidia_hook_args(f, program);
-    json_t *j = json_object();
-    json_put_text(j, "hookName", "createContainer");
-    json_put_text(j, "path", f->hook);
-    json_put(j, "args", args);
-    return j;
+        strcmp(program, CDI_OWN_HOOK) == 0 ? own_hook_args(f, NULL) : nvidia_hook_args(f, program);
+    return one_hook(f->hook, args);
 }
 
 static json_t *common_edits(const struct cdi_facts *f)
@@ -218,7 +267,7 @@ static json_t *common_edits(const struct cdi_facts *f)
     if (f->file_count)
         json_put(j, "mounts", file_mounts(f));
     if (f->file_count && f->hook)
-        json_put(j, "hooks", json_pack("[o]", cache_hook(f)));
+        json_put(j, "hooks", cache_hooks(f));
     return j;
 }
 
@@ -226,14 +275,19 @@ json_t *cdi_spec(const struct inventory *inv, const struct cdi_facts *f, const c
 {
     json_t *devices = json_array();
     AUTO(grant) struct grant all = GRANT_INIT;
-    for (size_t i = 0; i < inv->gpu_count; i++)
-        add_gpu(devices, f, &inv->gpus[i].gpu, &all);
+    auto_json json_t *compat = compat_hooks(f, inv->driver_version);
+    bool all_allow_compat = true;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        bool allows_compat = cdi_gpu_allows_compat(&inv->gpus[i]);
+        add_gpu(devices, f, &inv->gpus[i].gpu, allows_compat ? compat : NULL, &all);
+        all_allow_compat = all_allow_compat && allows_compat;
+    }
     if (!json_array_size(devices)) {
         json_decref(devices);
         return NULL;
     }
     auto_json json_t *nodes = nodes_to_json(f, &all);
-    add_device(devices, "all", nodes);
+    add_device(devices, "all", nodes, all_allow_compat ? compat : NULL);
     json_t *j = json_object();
     json_put_text(j, "cdiVersion", CDI_VERSION);
     json_put_text(j, "kind", kind);
