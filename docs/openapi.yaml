@@ -1726,6 +1726,7 @@ components:
         wait: {type: boolean, default: false, description: Wait for GPUs that are in use}
         agreed: {type: boolean, default: false, description: Allow destroying idle slices and changing MIG modes}
         move_idle: {type: boolean, default: false, description: Allow moving idle slices}
+        no_reboot: {type: boolean, default: false, description: Undo a MIG mode change that would wait for a reboot}
     Layout:
       type: object
       required: [id, who, outcome, reason, wait, changed, step, steps_done, steps, cards, kept, reboots]

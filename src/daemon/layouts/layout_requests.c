@@ -401,6 +401,8 @@ void layout_requests_tick(struct daemon *d)
     l->work = TRIGGER_REQUEST;
     if (reconfig_begin_for(d, &l->reconfig, &p, l->who, layouts_on_reconfig_done))
         gpus_invalidate(d);
+    if (l->order.no_reboot)
+        l->reconfig.apply.resets = APPLY_RESET_REQUIRED;
 }
 
 static size_t gpus_of(const struct plan *p)

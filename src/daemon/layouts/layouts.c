@@ -48,6 +48,8 @@ int layouts_load(struct daemon *d, struct err *e)
     if (r == 0)
         r = reconfig_resume(d, &d->layouts->reconfig, is_of_layouts, d->layouts,
                             layouts_on_reconfig_done, e);
+    if (d->layouts->work == TRIGGER_REQUEST && d->layouts->order.no_reboot)
+        d->layouts->reconfig.apply.resets = APPLY_RESET_REQUIRED;
     return r < 0 ? r : 0;
 }
 

@@ -414,6 +414,7 @@ int leases_load(struct daemon *d, struct err *e)
         l->releasing = l->lease.state == LEASE_PREPARING && !l->lease.ref[0];
         r = reconfig_resume(d, &l->reconfig, is_mine, l, on_reconfig_done, e);
         l->reconfig.cancelled = l->releasing;
+        forbid_reboot_for_pod(l);
         if (r == 0 && l->lease.state == LEASE_PREPARING) /* its reconfiguration had just failed */
             l->lease.state = LEASE_WAITING;
     }
