@@ -57,3 +57,11 @@ bool sim_holders_block(const struct machine *m, uint32_t gpu, const struct sim_h
     auto_close int locks = open_gpus_begin(machine_dir(m), false);
     return open_gpus_has_others(locks, gpu);
 }
+
+bool sim_holders_exist(const struct machine *m, uint32_t gpu)
+{
+    if (!(machine_host(m).mig_traits & SIM_HOLDERS))
+        return false;
+    auto_close int locks = open_gpus_begin(machine_dir(m), false);
+    return open_gpus_has_others(locks, gpu);
+}

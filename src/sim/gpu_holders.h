@@ -3,7 +3,8 @@
  *
  * With SIM_HOLDERS, nvmlInit holds every GPU that the process may open, and cuInit every visible
  * one. A holder has the GPU's node among its descriptors, so that a scan of /proc finds it. It
- * blocks resets and MIG mode changes on Ampere, but never its own.
+ * blocks resets and MIG mode changes on Ampere, but never its own. On every model, it keeps the
+ * driver from being unloaded.
  */
 #ifndef DIVVY_SIM_GPU_HOLDERS_H
 #define DIVVY_SIM_GPU_HOLDERS_H
@@ -22,5 +23,7 @@ void sim_holder_add(struct sim_holder *h, const struct machine *m, uint32_t gpu)
 void sim_holder_done(struct sim_holder *h);
 /* True if a holder other than `self`, which may be NULL, blocks a reset or a mode change. */
 bool sim_holders_block(const struct machine *m, uint32_t gpu, const struct sim_holder *self);
+/* True if any program holds the GPU. */
+bool sim_holders_exist(const struct machine *m, uint32_t gpu);
 
 #endif

@@ -184,7 +184,7 @@ def test_divvyd_sets_the_time_slice_again_after_a_driver_reload(box, machine, nv
     box.divvy.start(env={"PATH": f"{pathlib.Path(nvidia_smi('-L').args[0]).parent}:{machine.env['PATH']}"})
     harness.until(lambda: box.divvy.json("gpus")["cards"][1]["shared"]["timeslice"] == "long", "it is read back")
     assert levels() == ["Default", "Long"]
-    machine.sim("reload")
+    machine.sim("reload", "--kill")
     harness.until(lambda: levels() == ["Default", "Long"], "it is set again")
     box.divvy.run("mode", "1", "whole")
     harness.until(lambda: levels() == ["Default", "Default"], "it is reset")

@@ -83,7 +83,7 @@ def test_a_node_is_drained_without_its_driver_and_while_divvyd_keeps_crashing():
         until(is_drained_after_a_crash, "the crash loop is noticed", patience=180)
         until(lambda: reason(upgraded) == "divvy: driver unavailable", "so is the driver", every=1)
         crashing.divvy.start()
-        upgraded.machine.sim("reload")
+        upgraded.machine.sim("reload", "--kill")
         cluster.settled()
         assert cluster.alice.run("srun", "-N2", SLICE, "divvy-probe").stdout.count(" MIG-") == 2
 

@@ -121,6 +121,12 @@ static int need_idle(struct machine *m, const struct sim_state *st, struct err *
                            "gpu%u is in use, so the driver cannot be unloaded; divvy-sim status "
                            "lists the processes, and --kill terminates them",
                            i);
+    for (uint32_t i = 0; i < st->gpu_count; i++)
+        if (sim_holders_exist(m, i))
+            return err_set(e, -EBUSY,
+                           "a program such as divvyd has gpu%u open, so the driver cannot be "
+                           "unloaded; close it, or use --kill to reload anyway",
+                           i);
     return 0;
 }
 

@@ -236,7 +236,7 @@ def test_jobs_wait_after_a_driver_upgrade_until_the_module_is_reloaded(box, vers
         divvy.start(env={"DIVVY_NVML": str(library)})
         until(lambda: "different versions" in divvy.json("show", waiting)["reason"], "a new divvyd gives that reason")
         assert [clause["code"] for clause in divvy.json("show", waiting)["reason_facts"]] == ["no_card"]
-        box.machine.sim("reload")
+        box.machine.sim("reload", "--kill")
     assert divvy.wait(waiting)["state"] == "completed"
     assert gpu(divvy)["quarantine"] is None
 

@@ -340,7 +340,7 @@ def test_a_kind_of_card_is_new_until_it_was_tried_with_that_driver(gated, box):
     assert not done.stdout and "no idle GPU has an untested model" in done.stderr
     gated.stop()
     box.machine.sim("install", "580.82.07")
-    box.machine.sim("reload")
+    box.machine.sim("reload", "--kill")
     gated.start()
     assert [one["kind"] for one in gated.json("maintenance", "status")["new"]] == ["A100-SXM4-80GB, driver 580.82.07"]
 

@@ -101,7 +101,7 @@ def test_a_driver_that_is_loaded_anew_costs_the_slices_and_no_job():
             w.job(f"first-{profile}", "--slice", profile)
         w.settle()
         assert len(slices(w)) == 2
-        busy = w.box.machine.sim("reload")
+        busy = w.box.machine.sim("reload", "--kill")
         assert "Loaded the driver again" in busy.stdout
         assert slices(w) == []
         w.until(lambda: not w.rows("SELECT 1 FROM slices WHERE gone_wall_us IS NULL"),
@@ -122,7 +122,7 @@ def test_a_driver_that_is_loaded_anew_while_no_divvyd_runs():
         w.reach(other, "running")
         w.job("waits", "--gpus", "1", body=f"exec {PROBE} --seconds 0")
         w.kill_daemon()
-        w.box.machine.sim("reload")
+        w.box.machine.sim("reload", "--kill")
         w.answering()
         w.settle()
         assert w.stop() == []
@@ -137,7 +137,7 @@ def test_a_slice_that_vanishes_under_a_job_is_not_given_away_twice():
                       exits=None)
         w.reach(holds, "running")
         whole = w.job("whole", "--gpus", "1")
-        w.box.machine.sim("reload")
+        w.box.machine.sim("reload", "--kill")
         w.until(lambda: not w.rows("SELECT 1 FROM slices WHERE gone_wall_us IS NULL"), "it is seen")
         w.settle()
         end = w.rows("SELECT exit FROM attempts WHERE job_id = ?", holds.id)[0][0]

@@ -196,7 +196,7 @@ def test_all_get_their_slices_back_when_the_driver_is_loaded_anew(
         divvy.run("lease", what)
     before = held(divvy)
     waits = divvy.submit("--slice", job, "-o", "/dev/null", "--", "true")
-    machine.sim("reload")
+    machine.sim("reload", "--kill")
 
     def again() -> list[dict]:
         seen = held(divvy)

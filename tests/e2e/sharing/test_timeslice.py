@@ -57,7 +57,7 @@ def test_it_is_set_shown_restored_and_reset(host):
     divvy.run("reload")
     host.wait_level(3)
     host.forget()
-    host.machine.sim("reload")
+    host.machine.sim("reload", "--kill")
     host.wait_level(3)
     divvy.run("mode", "0", "whole")
     host.wait_level(0)

@@ -34,6 +34,16 @@ def test_a_monitor_blocks_mode_changes_and_resets(box, model, features, status):
     assert enable(machine) == 0
 
 
+@pytest.mark.parametrize("model", ["a100-80gb", "h200-141gb"])
+def test_a_monitor_keeps_the_driver_loaded(box, model):
+    machine = box.machine.up(model)
+    monitor = hold(machine)
+    refused = machine.sim("reload", check=False)
+    assert refused.returncode == 1 and "cannot be unloaded" in refused.stderr
+    close(monitor)
+    assert "this is boot 2" in machine.sim("reload").stdout
+
+
 def test_cuda_holds_only_the_visible_gpus(machine):
     hold(machine, CUDA, CUDA_VISIBLE_DEVICES="1")
     assert (enable(machine, 0), enable(machine, 1)) == (0, IN_USE)

@@ -1,6 +1,15 @@
 # Why the end-to-end tests of 59fe8d46 fail on the current build. ../old_suite.py describes the format.
 
 - class: corrected
+  cause: divvy-sim reload succeeded while divvyd had the GPUs open, where a real driver cannot be unloaded.
+  replace:
+    - [test_health_evidence, 'sim("reload")', 'sim("reload", "--kill")']
+    - [test_verify, 'sim("reload")', 'sim("reload", "--kill")']
+    - [test_survival, 'sim("reload")', 'sim("reload", "--kill")']
+    - [test_leases, 'sim("reload")', 'sim("reload", "--kill")']
+    - [test_timeslice, 'sim("reload")', 'sim("reload", "--kill")']
+
+- class: corrected
   cause: Without a device filter, --bind index could select another job's GPU while any GPU can get MIG.
   replace:
     - [test_gpu_environment, '"h100-80gb-sxm:2", config="bind: auto\nisolation: none\n")', '"h100-80gb-sxm:2", mode="whole", config="bind: auto\nisolation: none\n")']
