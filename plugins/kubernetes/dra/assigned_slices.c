@@ -5,7 +5,6 @@
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/parse/json_fields.h"
-#include "core/proto/advertised_devices.h"
 #include "kubernetes/dra/internal.h"
 #include "kubernetes/transport/kubelet_checkpoint.h"
 #include "kubernetes/transport/log_once.h"
@@ -14,7 +13,8 @@
 #define AGAIN_US (5 * CLOCK_SECOND)
 #define KUBELET_US (5 * CLOCK_SECOND)
 #define DIVVYD_US (20 * CLOCK_SECOND)
-#define VALID_MS 30000 /* how long an offer is valid unless renewed */
+#define VALID_MS 30000        /* how long an offer is valid unless renewed */
+#define COMPLETE "::complete" /* as in core/proto/advertised_devices.h */
 
 struct assigned_slices {
     struct driver *driver;
@@ -42,7 +42,7 @@ static json_t *offer_parts(const struct assigned_slices *a, bool complete)
             if (pods_find(&a->pods, c->gpu.slices[i].uuid))
                 json_add(parts, json_string(c->gpu.slices[i].uuid));
         if (complete && c->pool == POOL_KUBERNETES)
-            json_add(parts, json_sprintf("%s" OFFER_COMPLETE, c->gpu.uuid));
+            json_add(parts, json_sprintf("%s" COMPLETE, c->gpu.uuid));
     }
     return parts;
 }

@@ -89,13 +89,17 @@ static void test_slices_in_use_stay(void **state)
     assert_no_layout(&inv, "2g.20gb");
 }
 
-static void test_slices_that_no_job_could_destroy_stay(void **state)
+static void test_adopted_slices_stay_in_mode_slices(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct inventory_gpu *c = gpu_in(&inv);
     struct inventory_allocation *slice = gpu_cut(c, "4g.40gb", 0, 0);
     (void)state;
     slice->adopted = slice->in_use = true;
+    c->mode = MODE_AUTO;
+    auto_free char *replaced = layout_for(&inv, "7g.80gb");
+    assert_null(strstr(replaced, "4g.40gb"));
+    c->mode = MODE_SLICES;
     assert_no_layout(&inv, "7g.80gb");
     c->has_layout = true;
     auto_free char *layout = layout_for(&inv, "7g.80gb");
@@ -268,7 +272,7 @@ int main(void)
         cmocka_unit_test(test_names_of_resources_are_profiles),
         cmocka_unit_test(test_the_fewest_idle_slices_go),
         cmocka_unit_test(test_slices_in_use_stay),
-        cmocka_unit_test(test_slices_that_no_job_could_destroy_stay),
+        cmocka_unit_test(test_adopted_slices_stay_in_mode_slices),
         cmocka_unit_test(test_a_sick_slice_serves_no_pod),
         cmocka_unit_test(test_a_pod_gets_all_that_its_containers_need),
         cmocka_unit_test(test_a_slice_for_one_pod_does_not_count_for_the_next),

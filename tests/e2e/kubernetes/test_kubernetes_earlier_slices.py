@@ -1,0 +1,94 @@
+"""Pods replace an earlier manager's idle slices, but none that the kubelet has assigned to a pod."""
+
+import contextlib
+import subprocess
+
+import pytest
+
+import harness
+from earlier_manager import leave_slices, slices
+from harness import until
+
+pytest.importorskip("grpc", reason="grpc is not here (Debian: python3-grpcio)")
+import claims  # noqa: E402  it needs grpc
+from device_plugin import Plugin, kubelet  # noqa: E402, F401
+from kubernetes_node import PODS, node, wait_for_slice  # noqa: E402, F401
+
+DRIVER = harness.BUILD / "plugins/kubernetes/dra/divvy-dra-driver"
+FIRST, SECOND = "gpu0/3g.40gb@0", "gpu0/3g.40gb@4"
+HALF, SMALL = "nvidia.com/mig-3g.40gb", "nvidia.com/mig-1g.10gb"
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(
+        not DRIVER.exists(), reason="divvy-dra-driver was not built: libcurl, nghttp2 or protobuf-c is missing"
+    ),
+]
+
+
+@pytest.fixture
+def old(box, kubelet):  # noqa: F811
+    """Two old slices. NVIDIA's plugin gave the first to an init container, which has no process yet."""
+    box.machine.up("a100-80gb:1")
+    leave_slices(box, "3g.40gb", "3g.40gb")
+    box.divvy.configure("cdi: on\ngpus: {default: {pool: kubernetes}}\n")
+    box.divvy.start()
+    box.divvy.run("mode", "all", "auto")
+    found = slices(box)
+    kubelet.pods["ml/old"] = HALF, [found[FIRST]]
+    kubelet.init_only.add("ml/old")
+    kubelet.write_checkpoint()
+    return found
+
+
+@contextlib.contextmanager
+def dra_driver(box, api):
+    log, node_side = box.folder / "driver.log", claims.Claims(box.folder / "kubelet", api)
+    api.put(
+        PODS,
+        "old",
+        status={"phase": "Pending"},
+        spec={"nodeName": "n1", "initContainers": [{"resources": {"limits": {HALF: "1"}}}]},
+    )
+    with open(log, "ab") as out:
+        driver = subprocess.Popen(
+            [DRIVER, "--kubelet", node_side.folder, "--api-server", api.url, "--node", "n1"],
+            env=box.divvy.env,
+            stdout=out,
+            stderr=out,
+        )
+    try:
+        until(node_side.finds, "the driver serves")
+        node_side.register()
+        yield node_side
+    finally:
+        driver.kill()
+        driver.wait()
+        print(log.read_text())
+
+
+def test_a_claim_replaces_only_the_unassigned_slice(box, kubelet, old):  # noqa: F811
+    with claims.GatedApi() as api, dra_driver(box, api) as node_side:
+        until(lambda: "1g-10gb-4" in api.devices(), "the idle slice's place is offered")
+        assert not {"card", "3g-40gb-0", "1g-10gb-0"} & set(api.devices())
+        node_side.allocate("new", "1g-10gb-4")
+        assert node_side.prepare("new") == {"1g-10gb-4": ["divvy/gpu=gpu0:1g.10gb:4"]}
+        assert slices(box)[FIRST] == old[FIRST] and SECOND not in slices(box)
+
+
+def test_no_claim_replaces_a_slice_without_the_kubelets_answer(box, kubelet, old):  # noqa: F811
+    with claims.GatedApi() as api, dra_driver(box, api):
+        until(lambda: "1g-10gb-4" in api.devices(), "the idle slice's place is offered")
+        kubelet.silence = "too many requests"
+        until(lambda: set(api.devices()) == {"3g-40gb-4"}, "only the idle slice itself is offered")
+
+
+def test_the_device_plugin_replaces_only_the_unassigned_slice(box, kubelet, node, old):  # noqa: F811
+    kubelet.init_only.clear()
+    wait_for_slice(node, "new", SMALL)
+    plugin = Plugin(box, "--node=n1", f"--api-server={node.api.url}", "--cut-after=1").start()
+    try:
+        until(lambda: kubelet.counts(SMALL) == (1, 1), "the pod's slice is offered", patience=2 * harness.PATIENCE)
+        assert slices(box)[FIRST] == old[FIRST] and SECOND not in slices(box)
+    finally:
+        plugin.stop()
