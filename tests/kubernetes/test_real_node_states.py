@@ -40,6 +40,8 @@ def kind(request: pytest.FixtureRequest) -> str:
 @pytest.fixture(scope="module")
 def cluster(kind: str) -> collections.abc.Iterator[Cluster]:
     """One for each plugin, because a node remembers the resources of a device plugin."""
+    if real_nvml.DIRECTORY and not os.path.exists("/dev/kmsg"):
+        os.symlink("null", "/dev/kmsg")  # in the private /dev of tests/nvidia/host; the kubelet opens it
     with tempfile.TemporaryDirectory(prefix="k8s-", dir="/tmp", ignore_cleanup_errors=True) as folder:
         with Cluster(pathlib.Path(folder), GATES if kind == "dra" else "") as one:
             if kind == "dra":
