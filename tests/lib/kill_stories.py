@@ -468,7 +468,7 @@ def maintenance(w):
     w.lay_out("cards: [{card: gpu0, mode: slices, slices: [2g.20gb@0, 3g.40gb@4]}]")
     yield
     w.maintain("begin", "away")
-    w.box.machine.sim("reload")
+    w.box.machine.sim("reload", "--kill")
     w.maintain("end", "none")
     laid_out(w, (0, "2g.20gb"), (4, "3g.40gb"))
     w.job("after", "--slice", "3g.40gb", body=f"exec {PROBE} --seconds 0")
