@@ -15,8 +15,6 @@
  */
 void gpu_shares_split(struct devices *d, const struct inventory *inv, uint64_t share_bytes);
 
-/* Separates the GPU's UUID from the number of the share. */
-
 /* Sets a share's resource name, such as "divvy/gpu-6gb". */
 void gpu_shares_set_resource(struct device *x);
 
