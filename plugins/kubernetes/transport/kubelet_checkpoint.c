@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -22,6 +23,8 @@
 struct kubelet_allocation {
     char *uid, *container, *resource, *id;
     char *pod;            /* "namespace/name"; NULL: not known */
+    char *listed_as;      /* the pod under which a kubelet has listed it; NULL: none has */
+    int64_t listed_by;    /* the kubelet_identity behind the last list, if that had it; else 0 */
     int64_t since_us;     /* when it was first missing from the list (boot time); 0: never */
     bool settled;         /* the kubelet lists it, or its pod has ended */
     bool in_file, in_api; /* seen in the latest read, and in the latest list of pods */
@@ -32,6 +35,7 @@ struct kubelet_checkpoint {
     struct kubelet_allocation *list;
     size_t count, alloc;
     struct apiserver_watch *watch;
+    int64_t asked;     /* the kubelet_identity when the list was requested */
     char warning[256]; /* already logged */
 };
 
@@ -43,6 +47,7 @@ static void remove_at(struct kubelet_checkpoint *u, size_t i)
     free(a->resource);
     free(a->id);
     free(a->pod);
+    free(a->listed_as);
     *a = u->list[--u->count];
 }
 
@@ -99,9 +104,20 @@ int kubelet_checkpoint_responses_contain(const struct kubelet_checkpoint *u, con
     return r;
 }
 
+/* Changes whenever the kubelet restarts, because it creates its socket again. -1: no socket. */
+static int64_t kubelet_identity(const struct kubelet_checkpoint *u)
+{
+    struct stat st;
+    auto_free char *socket = text_fmt(POD_RESOURCES_SOCKET, u->user.kubelet);
+    if (stat(socket, &st) < 0)
+        return -1;
+    return (int64_t)st.st_mtim.tv_sec * CLOCK_SECOND + st.st_mtim.tv_nsec / 1000;
+}
+
 void kubelet_checkpoint_read(struct kubelet_checkpoint *u)
 {
     struct err e = ERR_INIT;
+    u->asked = kubelet_identity(u);
     auto_free char *path = checkpoint_path(u);
     auto_free char *text = NULL;
     int r = file_read(AT_FDCWD, path, CHECKPOINT_MAX, &text, NULL, &e);
@@ -169,15 +185,43 @@ static bool directory_is_gone(const struct kubelet_checkpoint *u,
     return access(all, X_OK) == 0 && access(own, F_OK) < 0 && errno == ENOENT;
 }
 
-static bool is_listed(const struct pods *pods, const struct kubelet_allocation *a)
+static const struct pod_device *find_listed(const struct pods *pods,
+                                            const struct kubelet_allocation *a)
 {
     auto_free char *id = text_dup(a->id);
     struct pod_device wanted = { .resource = a->resource, .id = id };
     pod_device_split_id(&wanted);
     for (size_t i = 0; i < pods->count; i++)
         if (pods->list[i].replica == wanted.replica && text_same(pods->list[i].id, id))
-            return true;
-    return false;
+            return &pods->list[i];
+    return NULL;
+}
+
+/* A device that leaves the list has lost its pod, unless another kubelet had listed it. */
+static void settle_listed(struct kubelet_checkpoint *u, const struct pods *pods)
+{
+    int64_t answered_by = kubelet_identity(u);
+    for (size_t i = 0; i < u->count; i++) {
+        struct kubelet_allocation *a = &u->list[i];
+        const struct pod_device *listed = find_listed(pods, a);
+        bool lost_in_restart = !listed && a->listed_by && a->listed_by != answered_by;
+        if (listed) {
+            a->settled = true;
+            free(a->listed_as);
+            a->listed_as = text_dup(listed->pod);
+        } else if (lost_in_restart) {
+            a->settled = false;
+            a->since_us = 0;
+            free(take_ptr(a->pod));
+        }
+        a->listed_by = listed ? u->asked : 0;
+    }
+}
+
+static char *pod_name(const struct kubelet_allocation *a)
+{
+    const char *name = a->listed_as ? a->listed_as : a->pod;
+    return name ? text_dup(name) : text_fmt("unknown/%s", a->uid);
 }
 
 void kubelet_checkpoint_add_unlisted(struct kubelet_checkpoint *u, struct pods *pods)
@@ -185,9 +229,7 @@ void kubelet_checkpoint_add_unlisted(struct kubelet_checkpoint *u, struct pods *
     const struct kubelet_checkpoint_user *p = &u->user;
     size_t listed = pods->count;
     bool relist = false; /* only a list newer than an entry shows that its pod has ended */
-    for (size_t i = 0; i < u->count; i++)
-        if (is_listed(pods, &u->list[i]))
-            u->list[i].settled = true;
+    settle_listed(u, pods);
     for (size_t i = 0; i < u->count; i++) {
         struct kubelet_allocation *a = &u->list[i];
         if (a->settled)
@@ -204,9 +246,10 @@ void kubelet_checkpoint_add_unlisted(struct kubelet_checkpoint *u, struct pods *
         pods->list[pods->count++] =
             (struct pod_device){ .resource = text_dup(a->resource),
                                  .id = text_dup(a->id),
-                                 .pod = a->pod ? text_dup(a->pod) : text_fmt("unknown/%s", a->uid),
+                                 .pod = pod_name(a),
                                  .container = text_dup(a->container),
-                                 .uid = text_dup(a->uid),
+                                 .uid =
+                                     a->listed_as ? NULL : text_dup(a->uid), /* keeps its lease */
                                  .unconfirmed = absent || (p->api && !a->pod && recent) };
         pod_device_split_id(&pods->list[pods->count - 1]);
     }

@@ -1,6 +1,7 @@
 /*
  * kubelet_checkpoint.h - devices that the kubelet has allocated but omits from its PodResources
- * list: those of init containers and, with older kubelets, of sidecars.
+ * list: those of init containers and, with older kubelets, of sidecars. A kubelet that has just
+ * restarted omits all devices, until it has learned of its pods.
  *
  * The kubelet's checkpoint file lists them by pod UID, so nothing is lost when the plugin restarts.
  * The file also keeps pods that have ended. The API server identifies those, and is watched only

@@ -76,11 +76,17 @@ def test_a_claim_replaces_only_the_unassigned_slice(box, kubelet, old):  # noqa:
         assert slices(box)[FIRST] == old[FIRST] and SECOND not in slices(box)
 
 
-def test_no_claim_replaces_a_slice_without_the_kubelets_answer(box, kubelet, old):  # noqa: F811
+def test_no_claim_replaces_a_slice_while_the_kubelet_restarts(box, kubelet, old):  # noqa: F811
+    kubelet.init_only.clear()
     with claims.GatedApi() as api, dra_driver(box, api):
         until(lambda: "1g-10gb-4" in api.devices(), "the idle slice's place is offered")
         kubelet.silence = "too many requests"
         until(lambda: set(api.devices()) == {"3g-40gb-4"}, "only the idle slice itself is offered")
+        kubelet.pods.clear()  # a new kubelet answers before it has learned of its pods
+        kubelet.restart()
+        kubelet.silence = ""
+        until(lambda: "1g-10gb-4" in api.devices(), "the idle slice's place is offered again")
+        assert not {"card", "3g-40gb-0", "1g-10gb-0"} & set(api.devices())
 
 
 def test_the_device_plugin_replaces_only_the_unassigned_slice(box, kubelet, node, old):  # noqa: F811
