@@ -18,7 +18,8 @@ static bool keeps_old_slice(const struct kubelet_node *s, const struct inventory
         const struct inventory_allocation *slice = &c->slices[i];
         if (!slice->adopted || slice->holder.kind == HOLDER_LEASE)
             continue;
-        if (s->driver || c->mode != MODE_AUTO || slice->in_use)
+        /* not `in_use`, which is set for every slice that the device plugin offers */
+        if (s->driver || c->mode != MODE_AUTO || slice->holder.kind != HOLDER_NOBODY)
             return true;
     }
     return false;

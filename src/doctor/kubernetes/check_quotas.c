@@ -9,6 +9,7 @@
 #include "doctor/kubernetes/rule_helpers.h"
 
 #define REQUESTS "requests."
+#define LIMITS "limits."
 #define CLASS_SUFFIX ".deviceclass.resource.k8s.io/devices"
 /* With this label, the policy in examples/quota.yaml refuses what a quota does not list. */
 #define UNLISTED_LABEL "divvy/unlisted-devices"
@@ -41,13 +42,21 @@ static json_t *limits_by_namespace(const json_t *quotas)
     return all;
 }
 
-static bool limits_gpus(json_t *limits)
+/* Kubernetes accepts limits.NAME and NAME for a device, but enforces only requests.NAME. */
+static const char *resource_of(const char *key)
+{
+    if (text_starts(key, REQUESTS))
+        return key + strlen(REQUESTS);
+    return text_starts(key, LIMITS) ? key + strlen(LIMITS) : key;
+}
+
+static bool names_gpus(json_t *limits)
 {
     const char *key;
     json_t *unused;
     json_object_foreach(limits, key, unused)
     {
-        if (text_starts(key, REQUESTS) && kubelet_is_gpu_resource(key + strlen(REQUESTS)))
+        if (kubelet_is_gpu_resource(resource_of(key)))
             return true;
         if (text_starts(key, "divvy-") && text_ends(key, CLASS_SUFFIX))
             return true;
@@ -114,7 +123,7 @@ static void escaped_quotas(const struct kubelet_node *s, struct findings *ret)
     json_object_foreach(namespaces, namespace, limits)
     {
         AUTO(text) struct text unlisted = TEXT_INIT;
-        if (limits_gpus(limits) && !json_object_get(limits, UNLISTED_LABEL))
+        if (names_gpus(limits) && !json_object_get(limits, UNLISTED_LABEL))
             add_unlisted(&unlisted, s, limits);
         if (!unlisted.len)
             continue;

@@ -6,6 +6,7 @@ import pytest
 
 import harness
 import host
+from earlier_manager import slices
 
 NODE = {
     "metadata": {"name": "gpu01", "labels": {"nvidia.com/mig.strategy": "single"}},
@@ -52,6 +53,8 @@ def test_old_slices_are_reported_while_they_block_slices_on_demand(box, check):
     def finding(plugin, **env):
         return check(plugin, *as_input(box, NODE), **env).get("old-slices")
 
+    offer = {"kind": "kubernetes", "parts": list(slices(box).values()), "for_ms": 600_000}
+    assert box.divvy.ask("POST", "/v1/offers", offer)[0] == 200, "as the device plugin does"
     box.divvy.run("mode", "gpu0", "slices")
     assert not finding("divvy-device-plugin")
     (command,) = finding("divvy-device-plugin", CUT_AFTER="60")["next"]

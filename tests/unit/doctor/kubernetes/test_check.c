@@ -242,8 +242,8 @@ static void test_claims_alone_need_no_action_on_an_older_kubernetes(void **state
 
 #define QUOTA(labels, hard)                                                                        \
     "{\"metadata\":{\"namespace\":\"team\",\"labels\":{" labels "}},\"spec\":{\"hard\":{" hard "}" \
-                                                                                               "}" \
-                                                                                               "}"
+    "}"                                                                                            \
+    "}"
 #define GPU_LIMIT "\"requests.nvidia.com/gpu\":\"1\""
 #define SLICE_LIMIT "\"requests.nvidia.com/mig-1g.10gb\":\"0\""
 
@@ -256,6 +256,9 @@ static void test_a_quota_must_list_all_that_the_node_can_give(void **state)
         { "", "v1.35.0", QUOTA("", GPU_LIMIT), "lacks requests.nvidia.com/mig-1g.10gb. " },
         { "", "v1.35.0", QUOTA("", SLICE_LIMIT), "lacks requests.nvidia.com/gpu. " },
         { "", "v1.35.0", QUOTA("", GPU_LIMIT) "," QUOTA("", SLICE_LIMIT), NULL },
+        { "", "v1.35.0", QUOTA("", "\"limits.nvidia.com/gpu\":\"1\""), "requests.nvidia.com/gpu" },
+        { "", "v1.35.0", QUOTA("", "\"nvidia.com/gpu\":\"1\""), "requests.nvidia.com/gpu" },
+        { "", "v1.35.0", QUOTA("", "\"limits.cpu\":\"1\""), NULL },
         { "", "v1.35.0", QUOTA("", "\"requests.cpu\":\"1\"") ",{}", NULL },
         { "", "v1.35.0", QUOTA("\"divvy/unlisted-devices\":\"deny\"", GPU_LIMIT), NULL },
         { "cut_after", "v1.35.0", QUOTA("", GPU_LIMIT "," SLICE_LIMIT), "mig-1g.10gb.me" },
