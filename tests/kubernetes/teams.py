@@ -22,6 +22,7 @@ PATHS = {
     "Pod": "/api/v1/namespaces/{}/pods",
     "Job": "/apis/batch/v1/namespaces/{}/jobs",
     "Deployment": "/apis/apps/v1/namespaces/{}/deployments",
+    "StatefulSet": "/apis/apps/v1/namespaces/{}/statefulsets",
     "DaemonSet": "/apis/apps/v1/namespaces/{}/daemonsets",
     "ResourceClaim": CLAIMS + "/namespaces/{}/resourceclaims",
     "ResourceClaimTemplate": CLAIMS + "/namespaces/{}/resourceclaimtemplates",
@@ -97,7 +98,7 @@ class Teams(Cluster):
             spec = {**spec, "tolerations": [*spec.get("tolerations", []), {"key": name, "operator": "Exists"}]}
         if kind == "Job":
             spec = {"template": {"metadata": {"labels": labels}, "spec": {**spec, "restartPolicy": "Never"}}}
-        elif kind in ("Deployment", "DaemonSet"):
+        elif kind in ("Deployment", "StatefulSet", "DaemonSet"):
             spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": spec}}
         body = {"metadata": {"name": name, "labels": labels, **metadata}, "spec": spec}
         return self.request("POST", PATHS[kind].format(team) + query, body)
@@ -123,7 +124,8 @@ class Teams(Cluster):
         self.wait(lambda: self.running(team) == sorted(names), f"{team} runs exactly {names}", 30, 0.5)
 
     def clear(self, *teams):
-        kinds = ["Deployment", "DaemonSet", "Job", "Pod"] + ["ResourceClaimTemplate", "ResourceClaim"] * has_claims()
+        kinds = ["Deployment", "StatefulSet", "DaemonSet", "Job", "Pod"]
+        kinds += ["ResourceClaimTemplate", "ResourceClaim"] * has_claims()
 
         def is_empty():
             """One kind after the other: Kubernetes 1.34 never releases a claim that is deleted before its pod."""

@@ -1,11 +1,14 @@
 """examples/kueue-*.yaml with real Kueue, a real kubelet and the device plugin: two teams share four GPUs."""
 
 import os
+import subprocess
 
 import pytest
 
+import harness
 import kueue
-from cluster import NODE
+from cluster import NODE, PATIENCE
+from k8s_site import guide_block
 from kueue import A, B, OVER_QUOTA
 from teams import FULL, GPU, HALF, PLUGIN, SMALL, container, pod_spec, profiles, teams_cluster
 
@@ -103,6 +106,41 @@ def test_a_team_gets_back_the_slices_and_the_whole_gpu_that_it_lent(cluster):
 
     cluster.remove(A, "Job")
     cluster.wait_running(B, *everything)
+
+
+def test_a_stateful_set_grows_and_returns_what_it_borrowed(cluster):
+    cluster.add(B, "StatefulSet", "server", pod_spec(GPU))
+    cluster.wait_running(B, "server")
+    cluster.kubectl("-n", B, "patch", "statefulset", "server", "-p", '{"spec": {"replicas": 2}}')
+    cluster.wait_running(B, "server", "server")
+    submit(cluster, A, {"whole": GPU})
+    cluster.wait_running(A, "whole")
+    assert cluster.running(B) == ["server"]
+
+
+def test_the_guide_spares_work_that_is_older_than_the_queues(cluster):
+    def is_unmanaged():
+        return "schedulingGates" not in cluster.add(A, "Pod", "trial", pod_spec(None), "?dryRun=All")["spec"]
+
+    cluster.kubectl("label", "namespace", A, "divvy/quota-")
+    cluster.wait(is_unmanaged, "Kueue ignores the namespace")
+    cluster.add(A, "Job", "training", pod_spec(None))
+    cluster.add(A, "Deployment", "server", pod_spec(GPU))
+    cluster.wait_running(A, "server", "training")
+    after_restart = guide_block("rollout status deployment/kueue").split("kueue-controller-manager\n")[-1]
+    with subprocess.Popen(
+        ["bash", "-ec", after_restart], cwd=harness.SOURCE, env=cluster.env, stdout=subprocess.PIPE, text=True
+    ) as guide:
+        try:
+            assert "training" in guide.stdout.readline()
+            assert is_unmanaged()
+            cluster.remove(A, "Job")
+            assert guide.wait(PATIENCE) == 0
+        finally:
+            guide.kill()
+    kueue.wait_ready(cluster)
+    cluster.kubectl("-n", A, "set", "env", "deployment/server", "VERSION=2")
+    cluster.wait(lambda: cluster.items(A, "Workload"), "the new version goes through the queue")
 
 
 def test_with_a_quota_for_each_profile_a_mixed_layout_returns_the_right_slice(cluster):

@@ -7,7 +7,9 @@ manageJobsWithoutQueueName: true
 managedJobsNamespaceSelector:
   matchLabels: {divvy/quota: kueue}
 integrations:
-  frameworks: [batch/job, pod, deployment, statefulset]
+  # Other controllers' pods are queued one by one. With `statefulset` or `deployment` here, Kueue
+  # refuses to scale a StatefulSet, or to update a Deployment that existed before the queue.
+  frameworks: [batch/job, pod]
 featureGates:
   # Otherwise, a name that a device class provides skips the transformations.
   KueueDRAIntegrationExtendedResource: false
