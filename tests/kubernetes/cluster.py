@@ -23,6 +23,7 @@ import types
 import typing
 
 import images
+import real_nvml
 from harness import Failed, run
 
 NODE, IMAGE, TOKEN = "127.0.0.1", images.BUSYBOX, "let-me-in"
@@ -228,6 +229,8 @@ state = "/run/containerd"
         return run(*self.inside(*command), env=self.env, check=False, timeout=PATIENCE).returncode == 0
 
     def __enter__(self) -> "typing.Self":
+        if real_nvml.DIRECTORY and not os.path.exists("/dev/kmsg"):
+            os.symlink("null", "/dev/kmsg")  # in the private /dev of tests/nvidia/host; the kubelet opens it
         self.write_files()
         self.make_groups()
         self.holder = subprocess.Popen(["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c",

@@ -22,6 +22,7 @@ BUSYBOX, PROBE = "localhost/busybox:1", "localhost/probe:1"
 def add_program(root, program, directory):
     """Copies a program and its shared libraries."""
     libraries = re.findall(r"(/\S+) \(0x", harness.run("ldd", program, check=False).stdout)
+    libraries = [one for one in libraries if not one.startswith("/etc/")]  # tests/nvidia/host preloads its stand-in
     for source, target in [(program, f"{directory}/{pathlib.Path(program).name}"), *zip(libraries, libraries)]:
         path = pathlib.Path(f"{root}{target}")
         path.parent.mkdir(parents=True, exist_ok=True)

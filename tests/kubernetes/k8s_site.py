@@ -1,8 +1,9 @@
 """
 k8s_site.py - the reference server k8s-site: a node that had NVIDIA's device plugin and its settings.
 
-It has two A100, the driver's libraries in /usr/lib64, no container toolkit, nvidia-uvm not loaded,
+It has two A100 by default, the driver's libraries in /usr/lib64, no container toolkit, nvidia-uvm not loaded,
 and a kubelet with --root-dir. Divvy is installed only by the commands of docs/admin/kubernetes*.md.
+Under tests/nvidia/host, the driver has NVIDIA's NVML, and the divvyd pod runs on it.
 """
 import http.client
 import json
@@ -17,6 +18,7 @@ import yaml
 
 import harness
 import images
+import real_nvml
 from cluster import NODE, PATIENCE, TOKEN, free_port
 
 KUBELET_ROOT = "/var/lib/k0s/kubelet"
@@ -25,6 +27,18 @@ GPU, SMALL, MEDIUM = "nvidia.com/gpu", "nvidia.com/mig-1g.10gb", "nvidia.com/mig
 MEMORY_GIB = {GPU: 80, SMALL: 10, MEDIUM: 20}
 NVIDIA_SETTINGS = "version: v1\nflags: {migStrategy: mixed, failOnInitError: true, failRequestsInit: false}\n"
 PROBE = "test -c /dev/nvidia-uvm; ldconfig -p | busybox grep -q libcuda.so.1; exec divvy-probe --json --mem 1G --seconds"
+# Does in divvyd's container what tests/nvidia/host does outside. An image of images.py lacks some libraries of glibc.
+DIVVYD_ON_STANDIN = """#!/bin/sh -e
+[ ! -d /sys/bus/pci ] || busybox mount -t tmpfs -o ro standin /sys/bus/pci
+for node in null zero random urandom; do busybox mount --bind /dev/$node /dev/$node; done
+busybox mount -o remount,bind,nodev /dev
+for library in {glibc}; do [ -e $library ] || busybox cp /host$library $library; done
+busybox mkdir -p {standin}/lib
+busybox cp /host{standin}/version /host{standin}/standin.so {standin}
+busybox ln -s "$DIVVY_DRIVER_ROOT/usr/lib64/libnvidia-ml.so.1" {standin}/lib
+echo {standin}/standin.so >/etc/ld.so.preload
+PATH=${{PATH#*:}} exec divvyd "$@"
+"""
 
 
 def guide_block(words):
@@ -35,10 +49,10 @@ def guide_block(words):
 
 
 class Site:
-    def __init__(self, cluster, *sim_options):
+    def __init__(self, cluster, *sim_options, gpus=("a100-80gb:2",)):
         self.cluster, self.home, self.metrics_port = cluster, cluster.folder / "home", free_port()
         self.created, self.finished, self.active = 0, 0, set()
-        self.machine = harness.Machine(cluster.folder / "sim").up(*sim_options, "a100-80gb:2")
+        self.machine = harness.Machine(cluster.folder / "sim").up(*sim_options, *gpus)
         self.install_driver()
         self.write_values()
         (self.home / "dist").symlink_to(harness.SOURCE / "dist")
@@ -78,7 +92,15 @@ class Site:
                       metrics={"address": "127.0.0.1", "port": self.metrics_port})
         values["plugin"]["env"] = dict(server, CUT_AFTER=3600)  # watches pending pods, but leaves the layouts to the test
         values["plugin"]["config"] = NVIDIA_SETTINGS
+        if real_nvml.DIRECTORY:
+            values["divvyd"]["env"]["PATH"] = f"/host{self.write_standin_wrapper().parent}:/usr/sbin:/usr/bin:/bin"
         self.cluster.write("home/values.yaml", yaml.safe_dump(values))
+
+    def write_standin_wrapper(self):
+        glibc = re.findall(r"=> (/\S+)", harness.run("ldd", self.machine.env["DIVVY_NVML"]).stdout)
+        path = pathlib.Path(self.cluster.write("standin/divvyd", DIVVYD_ON_STANDIN.format(glibc=" ".join(glibc), standin=real_nvml.DIRECTORY)))
+        path.chmod(0o755)
+        return path
 
     # ---- the administrator
 

@@ -6,18 +6,16 @@ machine, and with a driver that is older than the image. The tests also run unde
 import collections.abc
 import contextlib
 import json
-import os
 import pathlib
 import platform
 import socket
 import subprocess
-import sys
 import tempfile
 
 import pytest
 
 import harness
-import real_nvml
+import nvidias_library
 from cluster import GATES, IMAGE, NODE, Cluster, has_claims, until
 from earlier_manager import leave_slices, slices
 from gpu_holders import in_mig_mode
@@ -40,8 +38,6 @@ def kind(request: pytest.FixtureRequest) -> str:
 @pytest.fixture(scope="module")
 def cluster(kind: str) -> collections.abc.Iterator[Cluster]:
     """One for each plugin, because a node remembers the resources of a device plugin."""
-    if real_nvml.DIRECTORY and not os.path.exists("/dev/kmsg"):
-        os.symlink("null", "/dev/kmsg")  # in the private /dev of tests/nvidia/host; the kubelet opens it
     with tempfile.TemporaryDirectory(prefix="k8s-", dir="/tmp", ignore_cleanup_errors=True) as folder:
         with Cluster(pathlib.Path(folder), GATES if kind == "dra" else "") as one:
             if kind == "dra":
@@ -149,29 +145,5 @@ def test_a_pod_finds_its_images_newer_cuda(box: harness.Box, cluster: Cluster, k
         assert cluster.kubectl("logs", "cuda").split()[0] == "/usr/local/cuda/compat/libcuda.so.1"
 
 
-@pytest.mark.skipif(bool(real_nvml.DIRECTORY), reason="these tests already run on NVIDIA's library")
 def test_pods_get_slices_on_nvidias_library() -> None:
-    done = subprocess.run(
-        [
-            harness.SOURCE / "tests/nvidia/host",
-            "550",
-            sys.executable,
-            "-m",
-            "pytest",
-            "-q",
-            "-p",
-            "no:cacheprovider",
-            "--tb=short",
-            "tests/kubernetes/test_real_node_states.py",
-            "-k",
-            "where_nvidias_stack_was",
-        ],
-        cwd=harness.SOURCE,
-        env={**os.environ, "DIVVY_BUILD": str(harness.BUILD)},
-        text=True,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-    )
-    if done.returncode == 77:
-        pytest.skip("NVIDIA's libraries cannot run on this host")
-    assert done.returncode == 0 and "2 passed" in done.stdout, done.stdout
+    nvidias_library.repeat("tests/kubernetes/test_real_node_states.py", "-k", "where_nvidias_stack_was", count=2)

@@ -1,0 +1,28 @@
+"""nvidias_library.py - repeats tests of this directory under tests/nvidia/host."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+import harness
+import real_nvml
+
+
+def repeat(*selection: str, count: int) -> None:
+    """`selection` are arguments of pytest; `count` tests must pass."""
+    if real_nvml.DIRECTORY:
+        pytest.skip("these tests already run on NVIDIA's library")
+    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short", *selection]
+    done = subprocess.run(
+        [harness.SOURCE / "tests/nvidia/host", "550", *command],
+        cwd=harness.SOURCE,
+        env={**os.environ, "DIVVY_BUILD": str(harness.BUILD)},
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+    )
+    if done.returncode == 77:
+        pytest.skip("NVIDIA's libraries cannot run on this host")
+    assert done.returncode == 0 and f"{count} passed" in done.stdout, done.stdout
