@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-import harness
+import public_copy
 import real_nvml
 
 
@@ -16,9 +16,9 @@ def repeat(*selection: str, count: int) -> None:
         pytest.skip("these tests already run on NVIDIA's library")
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short", *selection]
     done = subprocess.run(
-        [harness.SOURCE / "tests/nvidia/host", "550", *command],
-        cwd=harness.SOURCE,
-        env={**os.environ, "DIVVY_BUILD": str(harness.BUILD)},
+        [public_copy.CLONE / "tests/nvidia/host", "550", *command],
+        cwd=public_copy.CLONE,
+        env={**os.environ, "DIVVY_BUILD": str(public_copy.original_build())},  # the copy has no archives
         text=True,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
