@@ -11,12 +11,14 @@
 #include "base/text.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
+#include "daemon/reconfig/blockers.h"
 #include "daemon/users/users.h"
 #include "daemon/store/key_value.h"
 #include "daemon/api/route.h"
 
 #define META "offers"
 #define KINDS_MAX 8u
+#define MONITOR_SCAN_US (30 * CLOCK_SECOND)
 
 /* An offer and its expiry time. */
 struct offer_entry {
@@ -27,6 +29,7 @@ struct offer_entry {
 struct offers {
     struct offer_entry *list;
     size_t count, alloc;
+    int64_t next_scan_us; /* boot time before which find_monitors does nothing */
 };
 
 static struct offer_entry *find(const struct daemon *d, const char *kind)
@@ -158,6 +161,24 @@ void offers_mark(struct daemon *d)
     }
 }
 
+/* The DRA driver offers both MIG modes, and a pod that got the blocked one would never start. */
+static void find_monitors(struct daemon *d)
+{
+    int64_t now_us = clock_now().boot_us;
+    if (now_us < d->offers->next_scan_us)
+        return;
+    for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
+        const struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
+        bool may_switch = c->gpu.mig_capable && !c->has_layout && !c->mig_mode_blocked &&
+                          c->gpu.mig_obstacle == OBSTACLE_NONE;
+        bool is_idle = inventory_gpu_free(c) && !c->changing;
+        if (!may_switch || !is_idle || !may_replace_unlisted(d, c))
+            continue;
+        d->offers->next_scan_us = now_us + MONITOR_SCAN_US;
+        blockers_check_gpu(d, c->gpu.uuid);
+    }
+}
+
 void offers_expire(struct daemon *d)
 {
     struct offers *o = d->offers;
@@ -240,6 +261,8 @@ static int change_offer(struct daemon *d, struct route_call *c, struct err *e)
         return r;
     r = change(d, c->who, &offer, e);
     offer_done(&offer);
+    if (r == 0)
+        find_monitors(d);
     return r < 0 ? commit_defer_error(d, c->req, e) : commit_defer_ok(d, c->req, NULL);
 }
 

@@ -11,7 +11,8 @@
  * the plugin reports again.
  *
  * The DRA driver offers only the slices that an earlier device plugin gave to pods. While it calls
- * that list complete (OFFER_COMPLETE), the other slices of a GPU in mode auto count as Divvy's own.
+ * that list complete (OFFER_COMPLETE), the other slices of a GPU in mode auto count as Divvy's own,
+ * and such a GPU is checked for monitors while it is idle (reconfig/blockers.h).
  */
 #ifndef DIVVY_DAEMON_OFFERS_OFFERS_H
 #define DIVVY_DAEMON_OFFERS_OFFERS_H

@@ -232,19 +232,31 @@ static bool needs_exclusive_access(struct daemon *d, const char *uuid)
     return c->gpu.gpu_model.activation != MIG_IMMEDIATE;
 }
 
+static bool record_opener(struct daemon *d, const char *uuid)
+{
+    if (!can_check_in_advance(d) || !needs_exclusive_access(d, uuid))
+        return false;
+    struct blocker *o = find_or_add(d, uuid, BLOCKER_MIG_MODE, NOT_AN_INSTANCE);
+    bool found = find_opener(d, o);
+    if (!found && !o->failures)
+        drop(d->blockers, (size_t)(o - d->blockers->list));
+    return found;
+}
+
+void blockers_check_gpu(struct daemon *d, const char *uuid)
+{
+    if (!record_opener(d, uuid))
+        return;
+    gpus_changed(d);
+    set_timer(d);
+}
+
 bool blockers_check_plan(struct daemon *d, const struct plan *p)
 {
     bool found = false;
-    for (size_t i = 0; i < p->count && can_check_in_advance(d); i++) {
-        const struct mig_step *s = &p->steps[i];
-        if (!mig_step_changes_mode(s) || !needs_exclusive_access(d, s->gpu_uuid))
-            continue;
-        struct blocker *o = find_or_add(d, s->gpu_uuid, BLOCKER_MIG_MODE, NOT_AN_INSTANCE);
-        bool there = find_opener(d, o);
-        found = found || there;
-        if (!there && !o->failures)
-            drop(d->blockers, (size_t)(o - d->blockers->list));
-    }
+    for (size_t i = 0; i < p->count; i++)
+        if (mig_step_changes_mode(&p->steps[i]) && record_opener(d, p->steps[i].gpu_uuid))
+            found = true;
     if (found) {
         gpus_invalidate(d);
         set_timer(d);

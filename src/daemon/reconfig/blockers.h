@@ -45,6 +45,8 @@ void blockers_done(struct daemon *d);
  * Returns true if there is one: the blocker is recorded, and the caller must plan again.
  */
 bool blockers_check_plan(struct daemon *d, const struct plan *p);
+/* The same without a plan, for a GPU whose other MIG mode is offered in advance. */
+void blockers_check_gpu(struct daemon *d, const char *uuid);
 /* Blocks the GPU of a plan that failed and was rolled back. */
 void blockers_on_plan_failed(struct daemon *d, const struct apply *a);
 /* Clears the blockers that a completed plan has overcome. */
