@@ -37,6 +37,11 @@ static bool is_of_layouts(const struct journal_row *row, void *arg)
     return true;
 }
 
+static bool is_request_without_reboot(const struct layouts *l)
+{
+    return l->work == TRIGGER_REQUEST && l->order.no_reboot;
+}
+
 int layouts_load(struct daemon *d, struct err *e)
 {
     d->layouts = mem_new(sizeof *d->layouts);
@@ -48,7 +53,7 @@ int layouts_load(struct daemon *d, struct err *e)
     if (r == 0)
         r = reconfig_resume(d, &d->layouts->reconfig, is_of_layouts, d->layouts,
                             layouts_on_reconfig_done, e);
-    if (d->layouts->work == TRIGGER_REQUEST && d->layouts->order.no_reboot)
+    if (is_request_without_reboot(d->layouts))
         d->layouts->reconfig.apply.resets = APPLY_RESET_REQUIRED;
     return r < 0 ? r : 0;
 }
@@ -212,6 +217,8 @@ void layouts_on_reconfig_done(struct daemon *d, struct reconfig *c)
     *c = (struct reconfig){ .open = false };
     l->needs_check = true;
     size_t aside = pending_reboots_add_deferred(d, a, l->work);
+    if (is_request_without_reboot(l) && a->reset_failed)
+        reconfig_record_failure(d, a); /* otherwise the plugin would ask again and again */
     if (l->work == TRIGGER_RESTORE)
         persistent_layouts_on_reconfig_done(d, a);
     else if (l->work == TRIGGER_DISCOVERY)
