@@ -13,6 +13,7 @@
 #include "kubernetes/device-plugin/replicas.h"
 #include "kubernetes/device-plugin/pod_requests.h"
 #include "kubernetes/device-plugin/internal.h"
+#include "kubernetes/transport/nvidia_plugin_detect.h"
 #include "core/plan/fit_together.h"
 #include "core/proto/gpu_json.h"
 #include "core/proto/layout_request.h"
@@ -60,8 +61,9 @@ struct pending_pods {
     char *uid; /* NULL: none */
     char profile[PROFILE_NAME_SIZE];
     struct inventory gpus;
-    struct demand all; /* in slices, with the reservations of other pods */
-    char *layout;      /* the layout file to request */
+    struct demand all;   /* in slices, with the reservations of other pods */
+    char *layout;        /* the layout file to request */
+    bool sent_no_reboot; /* divvyd 0.6 rejects that key */
     struct apiserver_call *leasing;
     struct divvyd_call *asking;
 };
@@ -274,12 +276,33 @@ static bool needs_several(const struct demand *d)
     return d->count > 1 || d->kinds[0].count > 1;
 }
 
+static void on_layout_response(void *arg, int code, const char *text);
+
+static void request_layout(struct pending_pods *w, bool no_reboot)
+{
+    const struct layout_request o = { .text = w->layout,
+                                      .of_pool = true,
+                                      .pool = POOL_KUBERNETES,
+                                      .agreed = true,
+                                      .no_reboot = no_reboot };
+    auto_json json_t *request = layout_request_to_json(&o);
+    auto_free char *text = json_dumps(request, JSON_COMPACT);
+    w->sent_no_reboot = no_reboot;
+    w->asking = divvyd_call_start(w->plugin->loop, w->plugin->settings.root, "POST", "/v1/layout",
+                                  text, RESPONSE_US, on_layout_response, w);
+}
+
 static void on_layout_response(void *arg, int code, const char *text)
 {
     struct pending_pods *w = arg;
     struct pod *pod = find(w, w->uid);
     auto_json json_t *j = NULL;
     w->asking = NULL;
+    bool divvyd_is_older = w->sent_no_reboot && code < 0 && strstr(text, "no_reboot");
+    if (pod && divvyd_is_older) {
+        request_layout(w, false);
+        return;
+    }
     if (code == 0)
         (void)json_parse(text, strlen(text), "divvyd's response", &j, NULL);
     const char *outcome = apiserver_text(j, "outcome"), *why = apiserver_text(j, "reason");
@@ -328,14 +351,7 @@ static void on_lease_written(void *arg, int code, json_t *lease, const char *why
     }
     pod->ours = true;
     log_line(LOG_NOTE, "pod %s is pending: creating a %s slice for it", pod->name, w->profile);
-    struct layout_request o = {
-        .text = w->layout, .of_pool = true, .pool = POOL_KUBERNETES, .agreed = true
-    };
-    o.no_reboot = demand_may_need_reset(&w->gpus);
-    auto_json json_t *request = layout_request_to_json(&o);
-    auto_free char *text = json_dumps(request, JSON_COMPACT);
-    w->asking = divvyd_call_start(w->plugin->loop, w->plugin->settings.root, "POST", "/v1/layout",
-                                  text, RESPONSE_US, on_layout_response, w);
+    request_layout(w, demand_may_need_reset(&w->gpus));
 }
 
 /* The update includes the resourceVersion, so only one node can take over the Lease. */
@@ -432,10 +448,14 @@ static void on_node(void *arg, int code, json_t *node, const char *why)
     w->leasing = apiserver_request(w->plugin->api, "POST", path, lease, on_lease_written, w);
 }
 
-/* A pod that an earlier plugin admitted may have neither a process nor a lease. */
+/*
+ * A pod that an earlier plugin admitted may have neither a process nor a lease. While NVIDIA's plugin
+ * runs, it can admit one at any time.
+ */
 static void hold_assigned_slices(const struct plugin *p, struct inventory *inv)
 {
-    bool knows_all = p->pods.listed_us && !p->pods.incomplete && !p->silence[0];
+    bool knows_all = p->pods.listed_us && !p->pods.incomplete && !p->silence[0] &&
+                     !nvidia_plugin_offers(p->sockets, NULL);
     for (struct inventory_gpu *c = inv->gpus; c < inv->gpus + inv->gpu_count; c++)
         for (size_t i = 0; i < c->gpu.slice_count; i++) {
             bool in_doubt = c->slices[i].adopted && !knows_all;

@@ -38,8 +38,6 @@ struct resource_name {
     char *pattern, *name;
 };
 
-/* Keeps the list of 56 MIG devices below the kubelet's message limit of 4 MiB. */
-
 /* sharing.timeSlicing or sharing.mps; see replicas.h. */
 struct time_slicing {
     struct replicated {

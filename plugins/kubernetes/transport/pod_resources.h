@@ -16,6 +16,7 @@
 #define POD_RESOURCES_SOCKET "%s/pod-resources/kubelet.sock" /* under the kubelet's root */
 #define POD_RESOURCES_LIST "/v1.PodResourcesLister/List"
 #define SHARES_ID_SEPARATOR "::"
+/* Keeps the list of 56 MIG devices below the kubelet's message limit of 4 MiB. */
 #define REPLICAS_MAX 1000u
 
 struct pod_device {
