@@ -1,7 +1,6 @@
 """Pods replace an earlier manager's idle slices, but none that the kubelet has assigned to a pod."""
 
-import contextlib
-import subprocess
+import socket
 
 import pytest
 
@@ -12,9 +11,9 @@ from harness import until
 pytest.importorskip("grpc", reason="grpc is not here (Debian: python3-grpcio)")
 import claims  # noqa: E402  it needs grpc
 from device_plugin import Plugin, kubelet  # noqa: E402, F401
+from dra_process import DRIVER, running_driver  # noqa: E402
 from kubernetes_node import PODS, node, wait_for_slice  # noqa: E402, F401
 
-DRIVER = harness.BUILD / "plugins/kubernetes/dra/divvy-dra-driver"
 FIRST, SECOND = "gpu0/3g.40gb@0", "gpu0/3g.40gb@4"
 HALF, SMALL = "nvidia.com/mig-3g.40gb", "nvidia.com/mig-1g.10gb"
 
@@ -27,9 +26,9 @@ pytestmark = [
 
 
 @pytest.fixture
-def old(box, kubelet):  # noqa: F811
+def old(request, box, kubelet):  # noqa: F811
     """Two old slices. NVIDIA's plugin gave the first to an init container, which has no process yet."""
-    box.machine.up("a100-80gb:1")
+    box.machine.up(getattr(request, "param", "a100-80gb:1"))
     leave_slices(box, "3g.40gb", "3g.40gb")
     box.divvy.configure("cdi: on\ngpus: {default: {pool: kubernetes}}\n")
     box.divvy.start()
@@ -41,30 +40,14 @@ def old(box, kubelet):  # noqa: F811
     return found
 
 
-@contextlib.contextmanager
 def dra_driver(box, api):
-    log, node_side = box.folder / "driver.log", claims.Claims(box.folder / "kubelet", api)
     api.put(
         PODS,
         "old",
         status={"phase": "Pending"},
         spec={"nodeName": "n1", "initContainers": [{"resources": {"limits": {HALF: "1"}}}]},
     )
-    with open(log, "ab") as out:
-        driver = subprocess.Popen(
-            [DRIVER, "--kubelet", node_side.folder, "--api-server", api.url, "--node", "n1"],
-            env=box.divvy.env,
-            stdout=out,
-            stderr=out,
-        )
-    try:
-        until(node_side.finds, "the driver serves")
-        node_side.register()
-        yield node_side
-    finally:
-        driver.kill()
-        driver.wait()
-        print(log.read_text())
+    return running_driver(box, api)
 
 
 def test_a_claim_replaces_only_the_unassigned_slice(box, kubelet, old):  # noqa: F811
@@ -98,3 +81,22 @@ def test_the_device_plugin_replaces_only_the_unassigned_slice(box, kubelet, node
         assert slices(box)[FIRST] == old[FIRST] and SECOND not in slices(box)
     finally:
         plugin.stop()
+
+
+@pytest.mark.parametrize("old", ["a100-80gb:2"], indirect=True)
+@pytest.mark.parametrize("doubt", ["silent kubelet", "NVIDIA's plugin"])
+def test_the_device_plugin_takes_another_gpu_when_in_doubt(box, kubelet, node, old, doubt):  # noqa: F811
+    kubelet.init_only.clear()
+    wait_for_slice(node, "new", SMALL)
+    with socket.socket(socket.AF_UNIX) as theirs:
+        if doubt == "silent kubelet":
+            kubelet.silence = "too many requests"
+        else:
+            theirs.bind(str(box.folder / "kubelet/device-plugins/nvidia-mig-3g.40gb.sock"))
+            theirs.listen()
+        plugin = Plugin(box, "--node=n1", f"--api-server={node.api.url}", "--cut-after=1").start()
+        try:
+            until(lambda: kubelet.counts(SMALL)[0] == 1, "the pod's slice is listed", patience=2 * harness.PATIENCE)
+            assert slices(box) == old
+        finally:
+            plugin.stop()
