@@ -178,10 +178,9 @@ static void begin(void *arg)
     p->running = true;
     p->requested_us = clock_now().boot_us;
     kubelet_checkpoint_read(p->unlisted);
-    const struct grpc_request r = { .socket = p->pod_socket,
-                                    .path = POD_RESOURCES_LIST,
-                                    .message = "",
-                                    .timeout_us = KUBELET_US };
+    const struct grpc_request r = {
+        .socket = p->pod_socket, .path = POD_RESOURCES_LIST, .message = "", .timeout_us = KUBELET_US
+    };
     if (grpc_client_call_start(p->loop, &r, on_pods, p, &p->listing, &e) >= 0)
         return;
     if (log_once_is_new(p->silence, sizeof p->silence, e.text))
