@@ -29,13 +29,18 @@ def wait_until_unbound(machine):
     until(lambda: real_nvidia.is_unbound(machine, 0), "the library has unbound gpu0")
 
 
+def wait_for_unbinder(trace):
+    """Returns its PID. The request is traced after it has taken effect."""
+    return until(lambda: next((line.pid for line in trace.take() if line.name == "unbind"), 0), "gpu0 is unbound")
+
+
 def test_a_restart_of_divvyd_leaves_no_gpu_unbound(box):
     machine = real_nvidia.up(box.machine, "a100-80gb:2")
     with real_nvidia.held_reset(machine):
-        job = submit_slice(box)
-        wait_until_unbound(machine)
-        box.divvy.kill()
         trace = real_nvidia.Trace(machine)
+        job = submit_slice(box)
+        wait_for_unbinder(trace)
+        box.divvy.kill()
         box.divvy.start().run("run", "--gpus", "1", "--", "divvy-probe", "-q")
         assert "card-switching" in findings(box) and "card-unbound" not in findings(box)
         assert "unbind" not in [line.name for line in trace.take()]
@@ -63,8 +68,7 @@ def test_doctor_gives_the_command_after_a_killed_switch(box, gpus):
     with real_nvidia.held_reset(machine):
         trace = real_nvidia.Trace(machine)
         job = submit_slice(box)
-        wait_until_unbound(machine)
-        os.kill(next(line.pid for line in trace.take() if line.name == "unbind"), signal.SIGKILL)
+        os.kill(wait_for_unbinder(trace), signal.SIGKILL)
         found = until(lambda: findings(box).get("card-unbound"), "doctor finds the GPU")
     assert found["next"] == ["echo 0000:07:00.0 | sudo tee /sys/bus/pci/drivers/nvidia/bind"]
     if gpus > 1:  # otherwise NVML does not start
