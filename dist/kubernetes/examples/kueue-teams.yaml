@@ -1,6 +1,9 @@
 # Kueue's queues for two teams that share four GPUs of 80 GB; see docs/admin/kubernetes-teams.md.
 # Each team has the slices of one GPU and one whole GPU, and borrows what the other leaves idle.
 # Kueue must run with kueue-config.yaml.
+#
+# Kueue stops the Jobs that already run in these namespaces. Apply this file with the commands on
+# that page, which wait for them.
 apiVersion: kueue.x-k8s.io/v1beta2
 kind: ResourceFlavor
 metadata: {name: gpus}
