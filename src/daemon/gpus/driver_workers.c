@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 
 #include "base/log.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "daemon/children/children.h"
 
@@ -413,8 +414,31 @@ uint64_t driver_workers_kmsg_position(const struct driver_workers *c)
     return c->watch.child ? driver_child_log_position(c->watch.child, &trouble) : c->logged;
 }
 
+static void note_dismissal(struct driver_workers *c)
+{
+    struct driver_worker *slots[] = { &c->watch, &c->act, &c->probe };
+    for (size_t i = 0; i < ARRAY_LEN(slots); i++)
+        slots[i]->dismissed = slots[i]->child ? driver_child_pid(slots[i]->child) : 0;
+    c->dismissed_boot_us = clock_now().boot_us;
+}
+
+static bool is_exiting(const struct driver_worker *slot)
+{
+    siginfo_t info = { .si_pid = 0 };
+    return slot->dismissed &&
+           waitid(P_PID, (id_t)slot->dismissed, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+           !info.si_pid;
+}
+
+bool driver_workers_exiting(const struct driver_workers *c)
+{
+    return clock_now().boot_us - c->dismissed_boot_us < c->settings.step_limit_us &&
+           (is_exiting(&c->watch) || is_exiting(&c->act) || is_exiting(&c->probe));
+}
+
 void driver_workers_pause(struct driver_workers *c)
 {
+    note_dismissal(c);
     c->paused = true;
     slot_drop(&c->watch);
     slot_drop(&c->act);
@@ -434,6 +458,7 @@ void driver_workers_resume(struct driver_workers *c)
 
 void driver_workers_replace(struct driver_workers *c, char *const *options)
 {
+    note_dismissal(c);
     c->settings.options = options;
     slot_lost(&c->watch, "it was replaced");
     slot_lost(&c->act, "the driver worker was replaced during this step");

@@ -51,6 +51,7 @@ struct driver_worker {
     enum driver_child_kind kind;
     struct driver_child *child; /* NULL: not running */
     sd_event_source *io;
+    pid_t dismissed; /* its process at the last pause or replacement; 0: none */
 };
 
 struct driver_workers {
@@ -80,6 +81,7 @@ struct driver_workers {
     bool refresh_open;            /* a snapshot request is pending */
     int64_t refresh_boot_us;      /* when it was sent */
     bool refresh_again;           /* another was requested in the meantime */
+    int64_t dismissed_boot_us;    /* the last pause or replacement */
     int64_t restart_boot_us;      /* earliest restart, to avoid a crash loop */
 };
 
@@ -111,6 +113,11 @@ void driver_workers_pause(struct driver_workers *c);
 void driver_workers_resume(struct driver_workers *c);
 /* Replaces all workers with ones that have these options. No step may be pending. */
 void driver_workers_replace(struct driver_workers *c, char *const *options);
+/*
+ * True until the workers that a pause or a replacement has stopped have exited, which closes
+ * their GPUs. A worker that hangs counts only for step_limit_us.
+ */
+bool driver_workers_exiting(const struct driver_workers *c);
 
 /*
  * Asks `watch` to release NVML, as needed before a reset or a MIG mode change. Calls events.released

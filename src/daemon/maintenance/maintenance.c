@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/strv.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/health/cuda_check.h"
 #include "daemon/maintenance/drain.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/reconfig/mode_services.h"
@@ -297,7 +298,8 @@ static void release_when_unused(struct daemon *d)
         return;
     }
     gpus_changed(d);
-    if (reconfig_affects_gpu(d, NULL))
+    /* A CUDA check that has just started has not opened its GPU yet. */
+    if (reconfig_affects_gpu(d, NULL) || cuda_checks_delay_reconfig(d))
         return;
     maintenance_enter(d, MAINTENANCE_AWAY);
     report_hidden(m);

@@ -90,12 +90,15 @@ json_t *maintenance_to_json(struct daemon *d)
     for (size_t i = 0; i < gpus_count(d); i++)
         if (maintenance_has(m, gpus_at(d, i)->row.uuid))
             (void)json_array_append_new(gpus, json_integer(gpus_at(d, i)->row.ordinal));
-    json_put_text(j, "phase", maintenance_phase_name(m->phase));
+    /* A script unloads the driver as soon as it sees `away`. */
+    bool still_open =
+        m->phase == MAINTENANCE_AWAY && driver_workers_exiting(gpus_driver_workers(d));
+    json_put_text(j, "phase", maintenance_phase_name(still_open ? MAINTENANCE_WAITING : m->phase));
     json_put_text(j, "who", m->phase ? m->who : NULL);
     json_put(j, "gpus", gpus);
     json_put_u64(j, "services_stopped", m->stopped);
     json_put_bool(j, "ending", m->ending);
-    json_put_text(j, "trouble", m->error[0] ? m->error : NULL);
+    json_put_text(j, "trouble", m->error[0] && !still_open ? m->error : NULL);
     json_t *there = m->phase == MAINTENANCE_DRAINING ? holders(d)
                     : m->there                       ? json_incref(m->there)
                                                      : json_array();
