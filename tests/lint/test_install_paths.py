@@ -4,6 +4,8 @@ import pathlib
 import re
 import subprocess
 
+import pytest
+
 from source_tree import BUILD, ROOT
 
 
@@ -18,6 +20,7 @@ def unit_directory(build):
     return directory
 
 
+@pytest.mark.slow
 def test_nothing_is_installed_outside_a_private_prefix(tmp_path):
     prefix, build = tmp_path / "prefix", tmp_path / "build"
     subprocess.run(["meson", "setup", build, ROOT, f"--prefix={prefix}", "-Dtests=false"], check=True)

@@ -1,3 +1,5 @@
+# The suite `slow` is left out of plain scripts/check.
+
 # One line per model test: model_<name>.c and the modules that it links. Each prints its seed.
 model_tests = {
   'behind': [sched_dep, messages_dep],
@@ -17,14 +19,14 @@ model_tests = {
 # Uses the simulated driver.
 test('model boards', hermetic,
   args: executable('model_boards', 'model_boards.c', dependencies: [apply_dep, config_dep, test_dep]),
-  suite: 'model', protocol: 'tap', timeout: 300, depends: [nvidia_ml, divvy_sim],
+  suite: ['model', 'slow'], protocol: 'tap', timeout: 300, depends: [nvidia_ml, divvy_sim],
   env: ['CMOCKA_MESSAGE_OUTPUT=TAP', 'DIVVY_TEST_BIN=' + meson.project_build_root() / 'src'])
 
 # Runs on the simulated driver's time slices.
 test('model gpu_time', hermetic,
   args: executable('model_gpu_time', 'model_gpu_time.c', 'gpu_time_world.c',
     dependencies: [sharing_dep, sim_machine_dep, test_dep]),
-  suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
+  suite: ['model', 'slow'], protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
 foreach name, rooms : model_tests
   test('model ' + name, hermetic,
@@ -43,7 +45,7 @@ test('model line', hermetic,
 test('model victims', hermetic,
   args: executable('model_victims', 'model_victims.c', dependencies: [sched_dep, test_dep],
     link_args: ['-Wl,--wrap=place_count_tasks']),
-  suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
+  suite: ['model', 'slow'], protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
 # Counts the passes of a scheduling cycle.
 test('model ends', hermetic,

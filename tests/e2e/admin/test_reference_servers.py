@@ -13,6 +13,7 @@ pytestmark = pytest.mark.root
 HOUR = ("--time", "1h")
 
 
+@pytest.mark.slow
 def test_hgx_alternates_between_slices_and_training_on_eight_gpus(box):
     accounts = {"user1": "nlp-lab", "user2": "vision-lab", "user3": "speech-lab"}
     with Server(box, "hgx") as server:
@@ -43,6 +44,7 @@ def test_hgx_alternates_between_slices_and_training_on_eight_gpus(box):
         server.assert_sound()
 
 
+@pytest.mark.slow
 def test_lab_runs_notebooks_a_sweep_and_cpu_jobs_beside_a_desktop(box):
     users = dict.fromkeys(("user1", "user2", "user3"), "nlp-lab")
     with Server(box, "lab") as server:

@@ -22,6 +22,7 @@ def load(divvy, query):
     return get(divvy, f"/v1/load?{query}")["series"]
 
 
+@pytest.mark.slow
 def test_load_history_of_jobs_survives_their_end_and_a_restart(box):
     divvy = start(box, "a100-80gb:2")
     whole = submit(divvy, WHOLE, argv=BUSY)

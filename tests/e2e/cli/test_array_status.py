@@ -1,6 +1,8 @@
 """Finding the failed tasks of an array, and submitting them again."""
 import re
 
+import pytest
+
 
 def test_failed_tasks_are_shown_and_can_be_resubmitted(box, divvy):
     job = divvy.submit("--array", "0-5", "--name", "sweep", "--", "sh", "-c",
@@ -35,6 +37,7 @@ def test_reasons_name_tasks_as_the_queue_does(divvy):
     assert re.search("#[12] ", divvy.show(3)["reason"]), "the JSON text is a released interface"
 
 
+@pytest.mark.slow
 def test_a_large_array_is_summarized_also_beyond_the_list_of_ended_jobs(divvy):
     job = divvy.submit("--array", "1-10010", "--name", "sweep", "--hold", "--", "true")
     divvy.submit("--array", "1-3", "--hold", "--", "true")

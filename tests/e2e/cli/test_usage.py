@@ -70,6 +70,7 @@ def test_a_restart_forgets_nothing_that_was_written_down(divvy):
     assert line["idle_card_hours"] == line["seen_card_hours"] <= line["held_card_hours"]
 
 
+@pytest.mark.slow
 def test_how_busy_it_was_where_the_card_tells(box):
     """A whole card tells, a Hopper's slice tells, an Ampere's does not."""
     box.machine.up("a100-80gb:2", "h200-141gb:1")

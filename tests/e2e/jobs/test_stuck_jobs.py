@@ -77,6 +77,7 @@ def test_it_is_explained_and_its_gpu_returns_with_it(box):
     assert value(scrape(divvy), "divvy_jobs_stuck") == 0
 
 
+@pytest.mark.slow
 def test_a_finished_job_keeps_its_result_and_only_its_slice(box):
     server = Server(box, "a100-80gb")
     go = box.folder / "go"

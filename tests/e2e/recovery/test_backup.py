@@ -3,6 +3,8 @@ import contextlib
 import re
 import sqlite3
 
+import pytest
+
 import harness
 from harness import until
 from clocks import WallClock
@@ -31,6 +33,7 @@ def restore_as_documented(divvy):
     divvy.start()
 
 
+@pytest.mark.slow
 def test_a_restore_keeps_every_running_job_and_reuses_no_id(box):
     box.machine.up("a100-80gb:4")
     clock, divvy = WallClock(box), box.divvy

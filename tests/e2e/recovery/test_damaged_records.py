@@ -4,6 +4,8 @@ import re
 import shutil
 import sqlite3
 
+import pytest
+
 import harness
 
 # Values that are not JSON, have the wrong shape, or are out of range.
@@ -64,6 +66,7 @@ class Database:
         return done.returncode != 0 and f"{self.path} is damaged" in said and str(self.backup) in said
 
 
+@pytest.mark.slow
 def test_an_unreadable_record_is_reported_and_never_backed_up(divvy, services):
     ended = divvy.submit("--output", "/dev/null", "--", "true")
     divvy.wait(ended)

@@ -81,6 +81,7 @@ class Server:
         return " ".join(self.divvy.run("why", job).stdout.split())
 
 
+@pytest.mark.slow
 def test_the_job_is_told_the_newcomer_waits_and_the_job_finishes(box):
     server = Server(box)
     first = server.train(1300)

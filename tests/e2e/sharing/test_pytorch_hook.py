@@ -54,6 +54,7 @@ def complete(box, job):
 
 
 @pytest.mark.unsanitized
+@pytest.mark.slow
 def test_three_jobs_whose_tensors_fit_their_shares_complete(box):
     divvy = serve(box)
     jobs = []

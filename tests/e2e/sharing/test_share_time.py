@@ -71,6 +71,7 @@ def about(hours):
 
 
 @pytest.mark.unsanitized  # there the supervisor is not static, so its clock would move too
+@pytest.mark.slow
 def test_the_limit_grows_while_a_neighbor_is_busy_and_the_job_is_told_once(box):
     server = Server(box)
     job, neighbor = server.slowed("--time", "12h")

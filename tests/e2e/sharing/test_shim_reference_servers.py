@@ -34,6 +34,7 @@ def run_90_percent(server, user, gpus, *options):
     return job
 
 
+@pytest.mark.slow
 def test_lab_runs_programs_that_take_90_percent_of_what_they_see(box):
     users = dict.fromkeys(("user1", "user2"), "nlp-lab")
     with Server(box, "lab") as server:
