@@ -4,13 +4,13 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "kubernetes/device-plugin/election_lease.h"
 #include "kubernetes/device-plugin/pod_mig_plan.h"
 #include "kubernetes/device-plugin/node_affinity.h"
-#include "kubernetes/device-plugin/replicas.h"
+#include "kubernetes/device-plugin/offered_slices.h"
 #include "kubernetes/device-plugin/pod_requests.h"
 #include "kubernetes/device-plugin/internal.h"
 #include "kubernetes/transport/nvidia_plugin_detect.h"
@@ -25,7 +25,6 @@
 #define RESERVATION_US CLOCK_MINUTE /* how long a new slice is reserved for its pod */
 #define TAKEN_US (2 * CLOCK_SECOND) /* once the pod is scheduled, for divvyd to learn the holder */
 #define COUNT_MAX 1000u             /* slices of one profile for one pod */
-#define LEASE_SECONDS 300           /* after this, another node may take over the pod */
 
 struct pod {
     char *uid, *name; /* name: "ml/train" */
@@ -220,56 +219,14 @@ static void list_plugin_nodes(struct pending_pods *w)
                                        NULL, on_labeled_nodes, w);
 }
 
-/* ---- the pod's Lease object ---- */
-
-static char *lease_path(const struct pending_pods *w, const char *uid)
-{
-    return text_fmt("/apis/coordination.k8s.io/v1/namespaces/%s/leases%s%s",
-                    apiserver_namespace(w->plugin->api), uid[0] ? "/divvy-" : "", uid);
-}
-
-static void on_lease_deleted(void *arg, int code, json_t *answer, const char *why)
-{
-    (void)arg; /* an undeleted Lease expires */
-    (void)code;
-    (void)answer;
-    (void)why;
-}
-
-static void delete_lease(const struct pending_pods *w, const char *uid)
-{
-    auto_free char *path = lease_path(w, uid);
-    (void)apiserver_request(w->plugin->api, "DELETE", path, NULL, on_lease_deleted, NULL);
-}
+/* ---- creating a slice ---- */
 
 static void release(struct pending_pods *w, struct pod *pod)
 {
     if (pod->ours)
-        delete_lease(w, pod->uid);
+        election_lease_delete(w->plugin->api, pod->uid);
     pod->ours = false;
 }
-
-static json_t *lease_spec(const struct pending_pods *w)
-{
-    char now[40];
-    struct tm tm;
-    time_t seconds = time(NULL);
-    (void)gmtime_r(&seconds, &tm);
-    (void)strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%S.000000Z", &tm); /* it fits */
-    return json_pack("{s:s,s:i,s:s}", "holderIdentity", w->plugin->node, "leaseDurationSeconds",
-                     LEASE_SECONDS, "renewTime", now);
-}
-
-/* True if this node holds the Lease, or it has expired. */
-static bool may_take(const struct pending_pods *w, const json_t *lease)
-{
-    struct tm tm = { .tm_year = 0 };
-    const char *end = strptime(apiserver_text(lease, "spec.renewTime"), "%Y-%m-%dT%H:%M:%S", &tm);
-    bool ended = !end || timegm(&tm) + LEASE_SECONDS < time(NULL);
-    return ended || strcmp(apiserver_text(lease, "spec.holderIdentity"), w->plugin->node) == 0;
-}
-
-/* ---- creating a slice ---- */
 
 static bool needs_several(const struct demand *d)
 {
@@ -333,7 +290,7 @@ static void on_lease_written(void *arg, int code, json_t *lease, const char *why
 {
     struct pending_pods *w = arg;
     struct pod *pod = find(w, w->uid);
-    auto_free char *path = lease_path(w, w->uid);
+    auto_free char *path = election_lease_path(w->plugin->api, w->uid);
     w->leasing = NULL;
     if (code == -EEXIST) {
         w->leasing = apiserver_request(w->plugin->api, "GET", path, NULL, read_lease, w);
@@ -344,7 +301,7 @@ static void on_lease_written(void *arg, int code, json_t *lease, const char *why
     bool ours =
         code == 0 && strcmp(apiserver_text(lease, "spec.holderIdentity"), w->plugin->node) == 0;
     if (!pod && ours) /* the pod is gone, and no other node would delete the Lease */
-        delete_lease(w, w->uid);
+        election_lease_delete(w->plugin->api, w->uid);
     if (!pod || !ours) {
         end(w);
         return;
@@ -358,39 +315,16 @@ static void on_lease_written(void *arg, int code, json_t *lease, const char *why
 static void read_lease(void *arg, int code, json_t *lease, const char *why)
 {
     struct pending_pods *w = arg;
-    auto_free char *path = lease_path(w, w->uid);
+    auto_free char *path = election_lease_path(w->plugin->api, w->uid);
     (void)why; /* deleted meanwhile: retried later */
     w->leasing = NULL;
     warn_of_node(w, apiserver_text(lease, "spec.holderIdentity"));
-    if (code < 0 || !may_take(w, lease)) {
+    if (code < 0 || !election_lease_may_take(w->plugin->node, lease)) {
         end(w);
         return;
     }
-    json_put(lease, "spec", lease_spec(w));
+    json_put(lease, "spec", election_lease_spec(w->plugin->node));
     w->leasing = apiserver_request(w->plugin->api, "PUT", path, lease, on_lease_written, w);
-}
-
-/* The resource name and the replicas that a new slice of a profile would get. */
-static struct device offered_as(const struct plugin *p, const char *profile)
-{
-    struct device slice = { .slice = true, .healthy = true };
-    struct devices one = { .list = &slice, .count = 1 };
-    const struct pods none = PODS_INIT;
-    AUTO(text) struct text remark = TEXT_INIT;
-    text_fit(slice.kind, sizeof slice.kind, profile);
-    devices_assign_resources(&one, &none, &p->settings, &remark);
-    return slice;
-}
-
-/* With time-slicing, pods request replicas, and one slice serves several. */
-static struct demand in_slices(const struct plugin *p, struct demand d)
-{
-    for (size_t i = 0; i < d.count; i++) {
-        const struct device slice = offered_as(p, d.kinds[i].profile);
-        uint32_t each = replicas_listed(&slice);
-        d.kinds[i].count = (d.kinds[i].count + each - 1) / each;
-    }
-    return d;
 }
 
 static int by_due_time(const void *a, const void *b)
@@ -417,7 +351,7 @@ static struct waiting_demands list_waiting(const struct pending_pods *w, const s
     for (size_t i = 0; i < w->count && count < FIT_TOGETHER_MAX; i++)
         if (pods[i].uid != served->uid && !reservation_of(w, pods[i].uid) &&
             may_run_on(&pods[i], node))
-            list[count++] = in_slices(w->plugin, pods[i].demand);
+            list[count++] = offered_slices_needed(&w->plugin->settings, pods[i].demand);
     return (struct waiting_demands){ list, count };
 }
 
@@ -441,10 +375,8 @@ static void on_node(void *arg, int code, json_t *node, const char *why)
     const struct waiting_demands waiting = list_waiting(w, pod, known, others);
     (void)demand_layout(&w->gpus, &w->all, w->profile, waiting, &layout); /* known to fit */
     w->layout = text_take(&layout);
-    auto_free char *name = text_fmt("divvy-%s", pod->uid), *path = lease_path(w, "");
-    auto_json json_t *lease =
-        json_pack("{s:s,s:s,s:{s:s},s:o}", "apiVersion", "coordination.k8s.io/v1", "kind", "Lease",
-                  "metadata", "name", name, "spec", lease_spec(w));
+    auto_free char *path = election_lease_path(w->plugin->api, "");
+    auto_json json_t *lease = election_lease_new(w->plugin->node, pod->uid);
     w->leasing = apiserver_request(w->plugin->api, "POST", path, lease, on_lease_written, w);
 }
 
@@ -481,8 +413,8 @@ static void on_inventory(void *arg, int code, const char *text)
         return;
     }
     hold_assigned_slices(w->plugin, &w->gpus);
-    w->all = in_slices(w->plugin, with_reservations(w, pod));
-    const struct demand own = in_slices(w->plugin, pod->demand);
+    w->all = offered_slices_needed(&w->plugin->settings, with_reservations(w, pod));
+    const struct demand own = offered_slices_needed(&w->plugin->settings, pod->demand);
     const char *profile = demand_missing(&w->gpus, &w->all);
     if (!profile || !demand_has(&pod->demand, profile)) {
         end(w);
@@ -504,35 +436,6 @@ static void on_inventory(void *arg, int code, const char *text)
 
 /* ---- requests that this node cannot meet ---- */
 
-/* Explains the first profile that is not offered under the requested name; NULL: all are. */
-static char *explain_unoffered(const struct plugin *p, const struct demand *d)
-{
-    for (size_t i = 0; i < d->count; i++) {
-        struct device slice = offered_as(p, d->kinds[i].profile);
-        const char *suffix = d->kinds[i].renamed ? REPLICAS_SUFFIX : "";
-        char profile[PROFILE_NAME_SIZE];
-        if (demand_profile(slice.resource, profile) && text_same(profile, slice.kind) &&
-            replicas_is_renamed(slice.resource) == d->kinds[i].renamed)
-            continue;
-        for (char *plus; (plus = strchr(slice.kind, '+'));)
-            *plus = '.';
-        if (p->settings.strategy == STRATEGY_MIXED)
-            return text_fmt("Node %s does not offer " DEMAND_PREFIX
-                            "%s%s: its configuration renames that resource. Request %s instead.",
-                            p->node, slice.kind, suffix, slice.resource);
-        bool single = p->settings.strategy == STRATEGY_SINGLE;
-        return text_fmt(
-            "Node %s does not offer " DEMAND_PREFIX
-            "%s%s: with MIG strategy %s. Request %s instead, or ask an administrator to "
-            "set MIG_STRATEGY=mixed.",
-            p->node, slice.kind, suffix,
-            single ? "single, slices are not named by profile"
-                   : "none, only whole GPUs are offered",
-            single ? slice.resource : "nvidia.com/gpu");
-    }
-    return NULL;
-}
-
 static void event_sent(void *arg, int code, json_t *event, const char *why)
 {
     struct pending_pods *w = arg;
@@ -547,28 +450,9 @@ static void event_sent(void *arg, int code, json_t *event, const char *why)
 
 static void send_event(struct pending_pods *w, const struct pod *pod, const char *message)
 {
-    char now[40];
-    struct tm tm;
-    time_t seconds = time(NULL);
-    (void)gmtime_r(&seconds, &tm);
-    (void)strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%SZ", &tm); /* it fits */
-    size_t slash = strcspn(pod->name, "/");
-    auto_free char *space = text_fmt("%.*s", (int)slash, pod->name);
-    auto_free char *name = text_fmt("divvy-not-offered.%s", pod->uid);
-    auto_free char *path = text_fmt("/api/v1/namespaces/%s/events", space);
-    auto_json json_t *event = json_pack("{s:s,s:s,s:{s:s}}", "apiVersion", "v1", "kind", "Event",
-                                        "metadata", "name", name);
-    json_put(event, "involvedObject",
-             json_pack("{s:s,s:s,s:s,s:s,s:s}", "apiVersion", "v1", "kind", "Pod", "namespace",
-                       space, "name", pod->name + slash + 1, "uid", pod->uid));
-    json_put(event, "source",
-             json_pack("{s:s,s:s}", "component", "divvy-device-plugin", "host", w->plugin->node));
-    json_put_text(event, "type", "Warning");
-    json_put_text(event, "reason", "MIGResourceNotOffered");
-    json_put_text(event, "message", message);
-    json_put_text(event, "firstTimestamp", now);
-    json_put_text(event, "lastTimestamp", now);
-    json_put_i64(event, "count", 1);
+    auto_free char *path = NULL;
+    auto_json json_t *event =
+        offered_slices_event(w->plugin->node, pod->name, pod->uid, message, &path);
     log_line(LOG_NOTE, "no slice is created for pod %s: %s", pod->name, message);
     w->leasing = apiserver_request(w->plugin->api, "POST", path, event, event_sent, w);
 }
@@ -587,7 +471,8 @@ static void begin(void *arg)
         return;
     }
     w->uid = text_dup(first->uid);
-    auto_free char *message = explain_unoffered(w->plugin, &first->demand);
+    auto_free char *message =
+        offered_slices_explain(&w->plugin->settings, w->plugin->node, &first->demand);
     if (message)
         send_event(w, first, message);
     else if (!w->plugin->settings.create_after_us)
@@ -627,7 +512,8 @@ static struct demand demand_of(json_t *requests)
 static struct pod *add_pod(struct pending_pods *w, const json_t *object,
                            const struct demand *demand)
 {
-    auto_free char *unoffered = explain_unoffered(w->plugin, demand);
+    auto_free char *unoffered =
+        offered_slices_explain(&w->plugin->settings, w->plugin->node, demand);
     ARRAY_ROOM(w->pods, w->alloc, w->count + 1);
     struct pod *pod = &w->pods[w->count++];
     *pod =
