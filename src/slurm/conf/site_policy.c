@@ -68,8 +68,8 @@ bool slurm_policy_others_have_slices(const struct slurm_site *site)
     for (size_t i = 0; i < site->conf.count; i++) {
         const struct slurm_line *line = &site->conf.lines[i];
         const char *nodes = slurm_value(line, "NodeName");
-        if (nodes && slurm_gres_sum(slurm_node_gres(site, line), "mig", NULL) &&
-            slurm_hostlist_for_each(nodes, is_other_node, site->node))
+        bool has_slices = nodes && slurm_gres_sum(slurm_node_gres(site, line), "mig", NULL);
+        if (has_slices && slurm_hostlist_for_each(nodes, is_other_node, site->node))
             return true;
     }
     return false;
@@ -99,11 +99,14 @@ static bool is_type_of_all_gpus(const struct slurm_site *site, const char *type)
 
 bool slurm_policy_names_own_model(const struct slurm_site *site, const char *type)
 {
-    bool all = is_type_of_all_gpus(site, type);
-    for (size_t i = 0; i < site->inv.gpu_count; i++)
-        if (slurm_is_divvy_managed(site, &site->inv.gpus[i]) &&
-            (all || names_model(&site->inv.gpus[i].gpu, type)))
+    bool names_all = is_type_of_all_gpus(site, type);
+    for (size_t i = 0; i < site->inv.gpu_count; i++) {
+        const struct inventory_gpu *c = &site->inv.gpus[i];
+        if (!slurm_is_divvy_managed(site, c))
+            continue;
+        if (names_all || names_model(&c->gpu, type))
             return true;
+    }
     return false;
 }
 
@@ -219,7 +222,8 @@ uint32_t slurm_policy_weight_factor(const char *weights, const struct slurm_site
     AUTO(slurm_counts) struct slurm_counts counts = { .all_requests = site->all_requests };
     slurm_count_gres(&site->inv, &counts);
     double price = slurm_policy_unit_price(weights, site, types);
-    if (slurm_policy_unit_weight(weights) > LEAST_PRICE) /* so it was not rounded up */
+    bool is_unrounded = slurm_policy_unit_weight(weights) > LEAST_PRICE;
+    if (is_unrounded)
         return 1;
     bool rounds_to_nothing = price > 0 && price < LEAST_PRICE;
     if (!rounds_to_nothing || !counts.gpu_units)
@@ -293,7 +297,8 @@ char *slurm_policy_deduct_surplus(const char *weights)
     if (!weights)
         return NULL;
     double price = weight_after(weights, UNIT_WEIGHT);
-    if (fabs(price + weight_after(weights, SURPLUS_WEIGHT)) < DBL_EPSILON)
+    bool is_deducted = fabs(price + weight_after(weights, SURPLUS_WEIGHT)) < DBL_EPSILON;
+    if (is_deducted)
         return NULL;
     auto_free char *copy = text_dup(weights);
     for (char *rest = copy, *entry; (entry = strsep(&rest, ","));) {

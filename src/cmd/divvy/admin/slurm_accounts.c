@@ -67,7 +67,8 @@ static void tighten(struct limits *l, const struct limits *by)
 
 static bool limits_gpus(const struct limits *l)
 {
-    return lower(lower(l->compute_ppm, l->mem_ppm), l->gpus) != LIMIT_NONE || l->slice_count;
+    bool limits_fraction = lower(l->compute_ppm, l->mem_ppm) != LIMIT_NONE;
+    return limits_fraction || l->gpus != LIMIT_NONE || l->slice_count;
 }
 
 /* Slurm ignores an association's limit for the jobs of a QOS that has the same kind of limit. */
@@ -138,7 +139,8 @@ static void note_limits(const struct script *s, const struct limits *total,
 {
     if (total->submits != LIMIT_NONE || user->submits != LIMIT_NONE)
         slurm_omission_add(s->text, "the submission rate of", name);
-    if (s->profiles[0] && (total->gpus != LIMIT_NONE || user->gpus != LIMIT_NONE))
+    bool limits_whole_gpus = total->gpus != LIMIT_NONE || user->gpus != LIMIT_NONE;
+    if (s->profiles[0] && limits_whole_gpus)
         slurm_omission_add(
             s->text, "the sum of plain GPUs and Divvy's whole GPUs in the limit gpus of", name);
     if (user->compute_part_ppm)
@@ -286,26 +288,27 @@ static int64_t qos_time_us(const struct divvyd_config *c, const struct qos *q)
 {
     int64_t own_us = shorter(q->limits.time_us, q->user_limits.time_us);
     int64_t server_us = shorter(c->limits.time_us, c->user_limits.time_us);
-    return shorter(own_us, server_us) == server_us ? 0 : own_us;
+    bool server_is_as_strict = shorter(own_us, server_us) == server_us;
+    return server_is_as_strict ? 0 : own_us;
 }
 
 static void note_replaced_limits(const struct script *s, const struct qos *q)
 {
     const struct divvyd_config *c = s->config;
     int64_t qos_us = qos_time_us(c, q);
-    bool quota =
+    bool loses_quota =
         replaces_quota(&q->limits, &c->limits) || replaces_quota(&q->limits, &c->user_limits);
-    bool time = false;
+    bool loses_max_time = false;
     for (const struct config_account *a = c->accounts; a < c->accounts + c->account_count; a++) {
         int64_t account_us = shorter(a->limits.time_us, a->user_limits.time_us);
-        quota |=
+        loses_quota |=
             replaces_quota(&q->limits, &a->limits) || replaces_quota(&q->limits, &a->user_limits);
-        time |= account_us && account_us < qos_us;
+        loses_max_time |= account_us && account_us < qos_us;
     }
-    if (quota)
+    if (loses_quota)
         slurm_omission_add(s->text, "the quotas of accounts and users, for jobs of the QOS",
                            q->name);
-    if (time)
+    if (loses_max_time)
         slurm_omission_add(s->text, "the shorter max_time of an account, for jobs of the QOS",
                            q->name);
 }

@@ -148,7 +148,9 @@ static bool belongs_elsewhere(const struct survey *v, const char *qos)
         admitted |= admits_qos(site, line, qos);
         refused |= !admits_qos(site, line, qos);
     }
-    return (refused && !admitted) || (attached && !slurm_list_has(v->all->job_qos.buf, qos));
+    bool refused_here = refused && !admitted;
+    bool only_of_other_partitions = attached && !slurm_list_has(v->all->job_qos.buf, qos);
+    return refused_here || only_of_other_partitions;
 }
 
 static struct prices read_prices(const struct survey *v)
@@ -168,7 +170,8 @@ static struct prices read_prices(const struct survey *v)
         const char *weights = patched ? patched : old;
         double unit = slurm_policy_unit_weight(weights);
         exact &= slurm_policy_bill_is_gpu_count(weights, v->counts->gpu_units);
-        exact &= p.exact_unit <= 0 || lround(p.exact_unit) == lround(unit);
+        bool same_as_previous = p.exact_unit <= 0 || lround(p.exact_unit) == lround(unit);
+        exact &= same_as_previous;
         p.exact_unit = unit;
         if (!is_own_partition(site, line))
             continue;
@@ -230,14 +233,16 @@ static struct quota quota_of(const struct survey *v, const char *limit)
     auto_free char *copy = text_dup(limit);
     for (char *rest = copy, *entry; (entry = strsep(&rest, ","));) {
         const char *tres = strsep(&entry, "=");
-        if (!entry || !text_starts(tres, "gres/gpu") || text_same(tres, "gres/gpu"))
+        bool is_kind_of_gpu = text_starts(tres, "gres/gpu") && !text_same(tres, "gres/gpu");
+        if (!entry || !is_kind_of_gpu)
             continue;
         const char *type = text_starts(tres, TYPED_GPU) ? tres + strlen(TYPED_GPU) : tres;
         auto_free char *profile = slurm_static_types_profile(v->types, type);
         int64_t count = strtoll(entry, NULL, 10);
         if (!profile && text_starts(tres, TYPED_GPU))
             q.largest = MAX_OF(q.largest, count);
-        if (profile || (q.gpus >= 0 && count >= q.gpus))
+        bool is_stricter = q.gpus < 0 || count < q.gpus;
+        if (profile || !is_stricter)
             continue;
         if (slurm_policy_names_own_model(v->site, type)) {
             q.gpus = count;
@@ -261,7 +266,8 @@ static bool limits_units(const struct survey *v, const char *limit, const struct
 {
     int64_t units = count_of(limit, "gres/unit:mem");
     double gpus = (double)units / v->counts->gpu_units;
-    if (q->typed && gpus > (double)q->gpus && gpus <= (double)q->largest)
+    bool is_for_other_model = q->typed && gpus > (double)q->gpus && gpus <= (double)q->largest;
+    if (is_for_other_model)
         return false;
     return units >= 0 || count_of(limit, "gres/unit") >= 0;
 }
@@ -323,12 +329,15 @@ static void limit_slices(const struct survey *v, const char *key, const char *li
     if (q.gpus < 0 || limits_billing(v, key, limit, q.gpus))
         return;
     bool is_exact = q.all_types && v->prices.exact_unit > 0 && !billing_is_taken(v, key);
-    if (q.gpus && is_exact && count_of(limit, "gres/unit:mem") < 0)
+    bool has_unit_limit = count_of(limit, "gres/unit:mem") >= 0;
+    if (q.gpus && is_exact && !has_unit_limit)
         text_addf(&ret->changes, ",billing=%.0f",
                   (double)q.gpus * v->counts->gpu_units * v->prices.exact_unit);
     else
         limit_units(v, key, q.gpus, ret);
-    if (q.typed && (!q.all_types || slurm_policy_others_have_slices(v->site)))
+    bool reaches_other_models =
+        q.typed && (!q.all_types || slurm_policy_others_have_slices(v->site));
+    if (reaches_other_models)
         text_add(&ret->remarks,
                  " Slices have no type, so the new limit holds for those of all models together.");
     if (q.gpus && text_same(key, BUDGET))
@@ -375,7 +384,8 @@ static void report(const struct survey *v, const struct owner *o, const char *ke
                                             : "does not count slices");
     x->id = minimum ? "minimum_blocks_slices" : "limit_misses_slices";
     x->severity = minimum && changes[0] ? SEVERITY_TROUBLE : SEVERITY_ADVICE;
-    if (!is_recorded(v->site, changes) || (v->prices.needs_patch && strstr(changes, "billing=")))
+    bool needs_new_weights = v->prices.needs_patch && strstr(changes, "billing=");
+    if (!is_recorded(v->site, changes) || needs_new_weights)
         finding_why(x, PATCH_FIRST);
     if (c->remarks.len)
         finding_why(x, "%s", c->remarks.buf + 1);
@@ -390,7 +400,8 @@ static void check_billing(const struct survey *v, const struct owner *o, const c
 {
     const struct prices *p = &v->prices;
     int64_t billing = count_of(limit, "billing");
-    if (billing < 0 || !p->bills_gpus || (!p->needs_patch && p->factor == 1))
+    bool weights_are_right = !p->needs_patch && p->factor == 1;
+    if (billing < 0 || !p->bills_gpus || weights_are_right)
         return;
     struct finding *x = finding_add(v->ret, "%s=%s of %s %s", key, limit, o->name.buf,
                                     p->needs_patch ? "does not count all slices"
@@ -509,7 +520,8 @@ static void read_association(char **row, struct owner *ret)
 static void add_to_overview(const struct survey *v, const struct owner *o, const char *key,
                             const char *limit)
 {
-    if (count_of(limit, "billing") >= 0 && !strstr(limit, "gres/gpu") && !billing_is_taken(v, key))
+    bool limits_billing_but_no_gpus = count_of(limit, "billing") >= 0 && !strstr(limit, "gres/gpu");
+    if (limits_billing_but_no_gpus && !billing_is_taken(v, key))
         text_addf(&v->all->billing_keys, "%s,", key);
     v->all->has_root |= o->is_root;
     auto_free char *copy = text_dup(o->job_qos ? o->job_qos : "");
