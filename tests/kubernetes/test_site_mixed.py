@@ -37,7 +37,7 @@ def site() -> collections.abc.Iterator[Site]:
 
 
 def start_pod_of_earlier_plugin(site: Site, name: str, resource: str) -> None:
-    """Another Divvy stands in for NVIDIA's plugin, and is killed. The pod has not opened its slice yet."""
+    """Another Divvy simulates NVIDIA's plugin, and is killed. The pod has not opened its slice yet."""
     cluster, root = site.cluster, site.cluster.folder / "earlier"
     cluster.write("earlier/etc/divvy/divvy.yaml", "cdi: on\ngpus: {default: {pool: kubernetes}}\n")
     (root / "run").mkdir(exist_ok=True)

@@ -4,7 +4,7 @@ import harness
 
 
 def leave_slices(box: harness.Box, *profiles: str) -> None:
-    """Call it before divvyd starts. With another root, the command stands in for any other program."""
+    """Call it before divvyd starts. With another root, the command represents any other program."""
     for profile in profiles:
         box.divvy.run("slice", "create", "--yes", "gpu0", profile, env={"DIVVY_ROOT": str(box.folder / "earlier")})
 

@@ -1,4 +1,4 @@
-"""failing_mounts.py - FUSE mounts that stand in for an NFS server in trouble. They need the host's "FUSE mounts"."""
+"""failing_mounts.py - FUSE mounts that simulate a failing NFS server. They need the host's "FUSE mounts"."""
 
 import contextlib
 import ctypes

@@ -69,7 +69,7 @@ int store_each_lease(struct store *s, store_lease_fn fn, void *arg, struct err *
 
 /* ---- usage under a UID ---- */
 
-/* Without a name, the lease had no account either, so its kind stood in for that. */
+/* Without a name, the lease had no account either, so its kind was used instead. */
 #define UNNAMED_ROWS " user = CAST(?1 AS TEXT) AND account = 'slurm'"
 
 int store_next_unnamed_usage(struct store *s, uid_t from, uid_t *ret, struct err *e)

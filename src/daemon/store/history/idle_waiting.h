@@ -2,7 +2,7 @@
  * idle_waiting.h - the GPU time of each day that was free while jobs waited, by cause.
  *
  * The values are GPU·µs in the table `meta`, under keys such as "idle_waiting/20261130/limit".
- * Releases that do not know these keys ignore them. A day without any key was not observed.
+ * A day without any key was not observed.
  */
 #ifndef DIVVY_DAEMON_STORE_HISTORY_IDLE_WAITING_H
 #define DIVVY_DAEMON_STORE_HISTORY_IDLE_WAITING_H
