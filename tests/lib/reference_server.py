@@ -54,24 +54,30 @@ stop) divvy-sim fault all none nvswitch && rm /run/dcgm-exporter ;;
 esac"""
 
 
+def shell_lines(page: str, heading: str, next_heading: str) -> list[str]:
+    section = (SOURCE / "docs/admin" / page).read_text().split(f"{heading}\n")[1].split(f"\n{next_heading}\n")[0]
+    return "".join(re.findall(r"^```sh\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)).splitlines()
+
+
 def first_day_commands(users: dict[str, str], modes: dict[str, str]) -> list[str]:
-    """The manual's commands, with this site's users, groups and modes in place of its examples."""
-    section = (SOURCE / "docs/admin/install.md").read_text().split("## Set up the server\n")[1].split("\n## ")[0]
+    """The manual's commands, with this site's users and groups in place of its examples, a first job, and its modes."""
     groups, commands = sorted(set(users.values())), []
-    for line in "".join(re.findall(r"^```sh\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)).splitlines():
+    for line in (*shell_lines("install.md", "## Set up the server", "## Review the initial limits"),
+                 *shell_lines("walkthrough.md", "### Start with one GPU", "### Set a quota"),
+                 *shell_lines("walkthrough.md", "### Move everybody to the queue", "## 4. Prove it with two real jobs")):
         if "groupadd" in line:
             commands += [line.replace("nlp-lab", group) for group in groups]
         elif "usermod" in line:
             commands += [line.replace("nlp-lab", group).replace("anna", user) for user, group in users.items()]
         elif "divvy verify --all" in line:
             continue  # test_verify_all.py runs it; the shorter test follows once the GPUs take jobs
+        elif "divvy pool gpu0 queue" in line:
+            commands += [line, "sudo divvy run --gpu-mem 8G -- nvidia-smi -L"]
         elif "divvy pool all queue" in line:
             commands += [line, "sudo divvy verify"]
-        elif "divvy mode" in line:
-            commands += [line.replace("gpu0 slices", f"{gpu} {mode}") for gpu, mode in modes.items()]
         elif not line.startswith("sudo systemctl"):
             commands.append(line.replace("--group nlp-lab", " ".join(f"--group {group}" for group in groups)))
-    return commands
+    return commands + [f"sudo divvy mode {gpu} {mode}" for gpu, mode in modes.items()]
 
 
 class Server:
