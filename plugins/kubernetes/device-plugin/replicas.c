@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "kubernetes/transport/node_object.h"
 #include "kubernetes/device-plugin/gpu_shares.h"
 
 uint32_t replicas_of(const struct time_slicing *t, const char *resource)

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/cleanup.h"
 #include "base/text.h"
 #include "kubernetes/transport/node_object.h"
 #include "pod_resources.pb-c.h"

@@ -12,7 +12,6 @@
 #include "core/gpu/predict_step.h"
 #include "daemon/events/gpu_log.h"
 #include "core/messages/phrase.h"
-#include "host/apply/apply.h"
 #include "daemon/gpus/slice_selection.h"
 #include "daemon/gpus/switches.h"
 

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/macros.h"
 #include "doctor/kubernetes/rule_helpers.h"
 
 #define OWN_LABEL "divvy/plugin"

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/parse/json_fields.h"
-#include "client/rpc/single_request.h"
 #include "cmd/divvy/admin/slurm_sync.h"
 #include "slurm/client/program.h"
 #include "slurm/client/wait_comment.h"

@@ -7,7 +7,6 @@
 #include "client/rpc/single_request.h"
 #include "cmd/divvy/jobs/wait.h"
 #include "client/command/sweep_targets.h"
-#include "cmd/divvy/sweep/sweep.h"
 #include "core/job/default_output.h"
 #include "core/job/job_array.h"
 #include "core/job/job_params.h"
