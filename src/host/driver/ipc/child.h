@@ -70,8 +70,8 @@ int driver_child_lock(const char *path, struct err *e);
 
 /*
  * Blocks until no child holds the lock, so that none from an earlier daemon can still change a GPU.
- * This takes a few milliseconds if that daemon was just killed, and no time otherwise. -EBUSY:
- * still locked after `timeout_ms`.
+ * A child exits a few milliseconds after its daemon, unless it hangs or has a mode switch to finish
+ * first. -EBUSY: still locked after `timeout_ms`.
  */
 int driver_child_wait_unlocked(const char *path, int timeout_ms, struct err *e);
 
