@@ -199,6 +199,7 @@ def test_the_warning_about_preemption_is_no_failure(box, site):
         conf.write("PreemptType=preempt/qos\n")
     status, findings = check(box, site)
     assert (status, [one["id"] for one in findings]) == (0, ["preemption"])
+    assert "for a slice cannot preempt" in str(findings[0])
 
 
 def test_check_names_a_partition_that_bills_no_gpus(box, site):
