@@ -72,6 +72,7 @@
     - [test_between, 'assert divvy.show(other)["place"][0]["gpu"] != gpu', 'assert not card(divvy, gpu)["quarantine"]']
     - [test_verify, '(True, "leak:4096", "back", "4.0 GiB in use by no process"),', '']
     - [test_verify_all, 'def test_a_gpu_that_divvyd_disables_meanwhile_stays_out', 'def a_gpu_that_divvyd_disables_meanwhile_stays_out']
+
 - class: wording
   cause: The Slurm commands give advice on standard error only if it is a terminal.
   replace:
@@ -80,7 +81,55 @@
     - [test_slurm_commands, '"sbatch: job 1 runs without a GPU; for one: sbatch --gpus=1\n"', '""']
     - [test_srun, 'sum("--cpu-bind, --mpi" in line for line in lines) == 1', 'len(lines) == 5']
 
-- class: corrected
-  cause: A GPU on which another program has enabled MIG takes jobs again without a reset.
+- class: wording
+  cause: divvy why says that a GPU on which another program has enabled MIG takes jobs again without a reset.
   replace:
     - [test_why, '"takes no jobs before a reset that turns MIG on"', '"waits briefly for a reset that turns MIG on, and takes jobs again if none follows"']
+
+- class: added
+  cause: divvy verify --all has the checks index and names, which need MIG.
+  sites:
+    test_verify_all: "282.1 283"
+
+- class: corrected
+  cause: Divvy now starts a new NVML session when slices change, so a stale session is a defect only if the driver sends no event.
+  replace:
+    - [test_verify_all, '"a30", "stale-mig", {"session"}', '"a30", "stale-mig no-events", {"session"}']
+    - [test_verify_all, 'box.machine.sim("fault", "gpu0", fault)', '[box.machine.sim("fault", "gpu0", one) for one in fault.split()]']
+
+- class: corrected
+  cause: Other users could read the cause of a failed start. The owner now gets the whole cause, also in lists.
+  replace:
+    - [test_recorded_results, '"working directory: No such" in divvy.run("why", 2, user=OTHER', '"could not be started" in divvy.run("why", 2, user=OTHER']
+    - [test_start_retries, 'shown = cause.replace(f" {site.home}", "") if words[0] == "queue" else cause', 'shown = cause']
+
+- class: corrected
+  cause: A sweep could keep the reservation from a colleague by requesting no more than the default CPUs.
+  sites:
+    test_next: "79 83"
+
+- class: wording
+  cause: A job that runs again gets a note about the files of its first run.
+  sites:
+    test_ram_growth: "124.2"
+
+- class: internals
+  cause: Database 5 stores these facts directly. The tests read and edit rows in the form of database 4.
+  sites:
+    test_reruns: "213 214 220.1 222.1 222.2 223"
+    test_freeze_setups: "132"
+
+- class: internals
+  cause: The static program is position-independent, which ldd words differently.
+  sites:
+    test_front: "18"
+
+- class: internals
+  cause: The mean load includes the program's start, whose length depends on the machine.
+  sites:
+    test_history: "60"
+
+- class: added
+  cause: The API has the new keys pool and closed (health), spares_before_wall_us (bookings) and own_variables (status).
+  sites:
+    test_openapi: "137/79 139/79 140/79 141/79 156/79 169/79 170/79 172/79"
