@@ -44,3 +44,10 @@ def test_only_the_stages_with_changed_inputs_are_selected(tmp_path):
     assert selected("HEAD") == [["second", "40"]]
     assert selected("HEAD~") == selected() == [["first", "5"], ["second", "40"]]
     assert "is not a commit" in harness.run(script, "mian", check=False).stderr
+
+
+def test_the_scripts_of_the_virtual_machine_define_each_function_once():
+    """tests/vm/guest sources them all, so a second definition would break another stage."""
+    scripts = "".join(path.read_text() for path in (harness.SOURCE / "tests/vm").glob("guest*"))
+    names = re.findall(r"^(\w+)\(\)", scripts, re.MULTILINE)
+    assert names and {name for name in names if names.count(name) > 1} == set()
