@@ -128,7 +128,8 @@ class Mix:
             self.work_outside_the_queue()
         lab.answers(self.chat)
         lab.started(self.chat)
-        lab.book(CAROL, min({0, 1}.difference(*(run.gpus for run in self.chat.runs))), BOOKING_SECONDS)
+        used_outside = {window.gpu for window in lab.record.windows if window.kind == "outside work"}
+        lab.book(CAROL, min({0, 1, 2}.difference(used_outside, *(run.gpus for run in self.chat.runs))), BOOKING_SECONDS)
         self.submit("booked", user=CAROL, gpus=1, limit=None, seconds=dice.choice((3, BOOKING_SECONDS + 2)))
         self.spot_jobs()
         deck = dice.sample(self.KINDS, len(self.KINDS))
