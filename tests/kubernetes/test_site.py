@@ -178,6 +178,7 @@ def test_the_operator_can_unload_the_driver_of_a_paused_node(site):
 def test_the_guide_leads_from_the_plugin_to_dra(site):
     site.follow("device-plugin=divvy-dra")
     wait_for(site, "divvyd", "divvy-dra-driver", "divvy-exporter")
+    site.cluster.wait(lambda: site.get("/apis/resource.k8s.io/v1/resourceslices")["items"], "the driver has replaced the plugin")
     site.follow("divvy lease end")
     site.follow("divvy mode all auto")
     site.follow("--device-classes")
