@@ -69,9 +69,12 @@ static bool add_holder(struct text *t, const struct daemon *d, const struct inve
             continue;
         text_add(t, "is held by ");
         holder_add_text(t, &p->holder, (struct now){ .boot_us = 0 });
-        text_add(t, holder_has_limit(&p->holder) ? " until " : " with no time limit");
-        if (holder_has_limit(&p->holder))
+        if (holder_has_limit(&p->holder)) {
+            text_add(t, " until ");
             format_date(t, reason_timestamp(p->holder.until_boot_us, now), now);
+        } else if (p->holder.kind != HOLDER_UNMANAGED) {
+            text_add(t, " with no time limit");
+        }
         return true;
     }
     return false;
