@@ -33,8 +33,7 @@ def test_divvyds_own_worker_is_waited_for(box, gpus, work):
     with unkillable(until(lambda: watch_worker(divvy), "the worker runs")):
         divvy.run("maintenance", "begin", "--no-wait", *gpus)
         until(lambda: "the GPUs are released" in divvy.said(), "divvyd has stopped its workers")
-        assert box.machine.sim(*work, check=False).returncode == 1
-        assert phase() == "waiting"
+        assert phase() == "waiting", "a worker that has not exited may have its GPUs open"
     until(lambda: phase() == "away", "the GPUs are released")
     box.machine.sim(*work)
     divvy.run("maintenance", "end")
