@@ -24,7 +24,7 @@ def test_page_formats_without_warnings(page):
 @pytest.mark.parametrize("page, lines", [
     ("divvy.1", ("10 to 15",)),
     ("divvy-submit.1", ("(‘-’ is standard input)", "‘trap : USR1’", "‘cut -d | -f2’")),
-    ("divvy.yaml.5", ('"exec-opts": ["native.cgroupdriver=cgroupfs"]',)),
+    ("divvy.yaml.5", ('guests: {users: ["*"], members_only: yes',)),
 ])
 def test_quoted_punctuation_is_rendered(page, lines):
     done = subprocess.run(["groff", "-mandoc", "-Tutf8", "-K", "utf8", "-P-cbou", "-rLL=78n",
