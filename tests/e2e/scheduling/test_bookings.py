@@ -131,6 +131,16 @@ def test_a_conflict_names_the_next_free_time(box):
     assert f"No free time is known: gpu0 is held by #{job}" in refusal and "no time limit" in refusal
 
 
+@pytest.mark.slow
+def test_a_conflict_with_a_process_outside_the_queue_names_it(box):
+    site = Site(box, gpus="a100-80gb:1")
+    box.machine.program("trainer")
+    until(lambda: "not a Divvy job" in site.divvy.run("gpus").stdout, "divvyd sees the process")
+    refusal = site.refusal("--gpus", "1", "--time", "1h")
+    assert "gpu0 is held by pid " in refusal and "trainer" in refusal
+    assert "time limit" not in refusal, "only jobs have one"
+
+
 def test_bad_input_is_refused_with_its_cause(box):
     site = Site(box)
     for options, cause in [
