@@ -50,7 +50,7 @@ SCENES = {
     "lr=0.1,0.01 seed=1..3": Scene(
         "divvy submit --gpu-mem auto --param lr=0.1,0.01 --param seed=1..3 -- python3 train.py {lr} {seed}",
         gpus="rtx4090:2", settings=SHARED),
-    "shared, cooperative": Scene(
+    "shared, soft memory limits": Scene(
         "divvy submit --gpu-mem 14G -- python3 train.py; divvy submit --gpu-mem 8G --name eval -- python3 train.py",
         gpus="rtx4090", settings=SHARED),
     "--name third": Scene(

@@ -457,8 +457,8 @@ static void row_sharing(struct table *t, const struct job_view *v)
 {
     AUTO(text) struct text has = TEXT_INIT;
     bool known = job_format_share_usage(&has, v);
-    auto_free char *words =
-        text_fmt("%s%s%s", v->sharing, known ? "; it " : "", known ? has.buf : "");
+    auto_free char *words = text_fmt("%s%s%s", format_sharing_mode(v->sharing, v->wording),
+                                     known ? "; it " : "", known ? has.buf : "");
     row(t, "sharing", words);
 }
 
@@ -659,7 +659,7 @@ static void rows_private(struct table *t, const struct job_view *v)
         row(t, "params", command.buf + 1);
     row(t, "directory", v->cwd);
     if (v->freeze)
-        row(t, "snapshot", v->freeze);
+        row(t, v->wording == WORDING_STANDARD ? "frozen" : "snapshot", v->freeze);
     rows_file(t, v, "output", v->output);
     rows_file(t, v, "errors", v->error);
 }

@@ -27,7 +27,8 @@ void share_format_totals(struct text *t, const struct inventory_gpu *c, const st
 {
     uint64_t allocated = inventory_share_limits_bytes(c, INT64_MIN);
     uint64_t capacity = sharing_capacity_bytes(&c->gpu);
-    text_addf(t, "%s: ", sharing_mode_text(sharing_enforcer(c)));
+    const char *label = sharing_mode_text(sharing_enforcer(c));
+    text_addf(t, "%s: ", format_sharing_mode(label, screen_wording(s)));
     if (allocated)
         add_size_of(t, allocated, capacity);
     else

@@ -8,7 +8,7 @@
 #include "client/render/terminal_capabilities.h"
 #include "core/gpu/inventory.h"
 
-/* "shared, cooperative: 14.0 GiB of 23.2 GiB allocated". */
+/* "shared, soft memory limits: 14.0 GiB of 23.2 GiB allocated". */
 void share_format_totals(struct text *t, const struct inventory_gpu *c, const struct screen *s);
 
 /* "3.1 GiB of 4.0 GiB", or the limit alone if the usage is unknown. */

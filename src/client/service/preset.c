@@ -263,7 +263,7 @@ static void add_memory_option(struct application *a)
     if (option && job->request.kind == REQUEST_BY_SIZE && add_command_words(&words, job) &&
         !variables_find(words, option) && !find_size(a->preset, words)) {
         strv_add(&job->argv, option);
-        text_addf(next_item(a), "%s on a cooperative share", option);
+        text_addf(next_item(a), "%s under a soft memory limit", option);
     }
     strv_free(words);
 }

@@ -175,14 +175,19 @@ static void redirect_python(const struct job_snapshot *s, struct job_spec *spec)
         environment_add(&spec->env, "UV_NO_SYNC", "1");
 }
 
+static const char *name_of_copy(bool frozen)
+{
+    return frozen ? "frozen copy" : "snapshot";
+}
+
 static void print_location(const struct job_snapshot *s)
 {
     auto_free char *script = text_fmt("%s/remove", s->dir);
     auto_free char *quoted = shell_quoted(script);
     auto_free char *large = text_dup(s->project.first_large);
-    subcommand_note("the snapshot has %zu file%s%s; to remove it after "
-                    "its jobs: sh %s",
-                    s->project.count, s->project.count == 1 ? "" : "s",
+    subcommand_note("the %s has %zu file%s%s; to remove it after its jobs: sh %s",
+                    name_of_copy(s->project.freezes), s->project.count,
+                    s->project.count == 1 ? "" : "s",
                     s->project.freezes ? " (Python, shell and configuration)"
                                        : ", and results go to the project",
                     quoted);
@@ -314,9 +319,9 @@ int job_snapshot_check_kept(const struct job_command *job, struct err *e)
     if (!dir || access(dir, F_OK) == 0 || errno != ENOENT)
         return 0;
     return err_set(e, -ENOENT,
-                   "the job's snapshot %.200s no longer exists; add %s to run the "
+                   "the job's %s %.200s no longer exists; add %s to run the "
                    "project's files as they are now",
-                   dir, option_of_job(job));
+                   name_of_copy(job->freeze != NULL), dir, option_of_job(job));
 }
 
 bool job_snapshot_is_used(const struct job_command *job)
@@ -331,8 +336,9 @@ void job_snapshot_note_copy(const struct job_snapshot *s, const struct job_comma
     if (old && s->dir)
         subcommand_note("the copy runs the project's files as they are now");
     else if (old)
-        subcommand_note("the copy runs the files of the job's snapshot, without later edits; with "
-                        "%s, a copy runs them as they are now",
+        subcommand_note("the copy runs %s, without later edits; with %s, a copy runs them as they "
+                        "are now",
+                        job->freeze ? "the job's frozen files" : "the files of the job's snapshot",
                         option_of_job(job));
 }
 

@@ -285,7 +285,7 @@ static int check_freeze(const struct job_spec *s, struct err *e)
     if (!s->freeze)
         return 0;
     if (s->freeze[0] != '/' || !text_is_utf8(s->freeze))
-        return err_set(e, -EINVAL, "--freeze: the snapshot's path must be absolute and UTF-8");
+        return err_set(e, -EINVAL, "--freeze: the frozen copy's path must be absolute and UTF-8");
     return s->container.image ? err_set(e, -EINVAL, JOB_FREEZE_IN_CONTAINER) : 0;
 }
 

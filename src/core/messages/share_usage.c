@@ -4,6 +4,18 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "core/gpu/shared_gpu_capacity.h"
+
+const char *format_sharing_mode(const char *released, enum wording wording)
+{
+    if (wording == WORDING_RELEASED)
+        return released;
+    if (text_same(released, sharing_mode_text(SHARE_BY_DRIVER)))
+        return "shared, hard memory limits";
+    if (text_same(released, sharing_mode_text(SHARE_BY_POLLING)))
+        return "shared, soft memory limits";
+    return released;
+}
 
 void format_share_usage(struct text *t, uint64_t used_bytes, uint64_t share_limit_bytes)
 {

@@ -75,7 +75,9 @@ static void why_points(const struct sched_explanation *x, struct why_view *v)
 static void why_terms(const struct sched_explanation *x, struct now now, struct why_view *v)
 {
     why_view_add(v, "class", "%s, tier %u", x->qos, x->tier);
-    v->terms[v->term_count - 1].redundant = text_same(x->qos, QOS_DEFAULT);
+    struct why_term *qos = &v->terms[v->term_count - 1];
+    qos->redundant = text_same(x->qos, QOS_DEFAULT);
+    (void)snprintf(qos->brief, sizeof qos->brief, "%.56s, priority %u", x->qos, x->tier);
     why_share(x, v);
     why_points(x, v);
     if (x->inside != ACCOUNT_POLICY_LAS)

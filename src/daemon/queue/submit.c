@@ -476,10 +476,11 @@ void submit_note_share(const struct daemon *d, uint64_t id, char **note)
         text_addf(&t, "%s. ", *note);
     text_add(&t, "GPU memory: ");
     text_add_size(&t, j->attempt->place.items[0].mem_bytes);
+    enum share_enforcer by = c->share_limits_enforced          ? SHARE_BY_DRIVER
+                             : j->attempt->place.items[0].shim ? SHARE_BY_SHIM
+                                                               : SHARE_BY_POLLING;
     text_addf(&t, " of gpu%u, which other jobs can also use (%s)", c->gpu.ordinal,
-              sharing_mode_text(c->share_limits_enforced          ? SHARE_BY_DRIVER
-                                : j->attempt->place.items[0].shim ? SHARE_BY_SHIM
-                                                                  : SHARE_BY_POLLING));
+              format_sharing_mode(sharing_mode_text(by), WORDING_STANDARD));
     add_compute_note(&t, c, &j->attempt->place.items[0].terms);
     free(*note);
     *note = text_take(&t);

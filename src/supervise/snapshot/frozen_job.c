@@ -39,8 +39,8 @@ static const struct {
     const char *text;
     enum job_note_kind kind;
 } notes[FROZEN_FINDINGS] = {
-    [FOUND_REFUSED_WRITE] = { "the job could not write these files, because its snapshot's disk "
-                              "refused the record of that",
+    [FOUND_REFUSED_WRITE] = { "the job could not write these files, because the disk of its "
+                              "frozen copy refused the record of that",
                               JOB_NOTE_ADVICE },
     [FOUND_KEPT_EDIT] = { "the job wrote or removed, and so unfroze, files that had changed after "
                           "the submission",
@@ -222,11 +222,11 @@ int frozen_job_start(struct attempt *a, struct err *e)
     forget();
     if (answer->result != -EAGAIN)
         return err_set(e, -EBADMSG,
-                       "the job's snapshot is damaged or missing: %.110s; resubmit the job with "
+                       "the job's frozen copy is damaged or missing: %.110s; resubmit the job with "
                        "--again and --freeze",
                        answer->error);
     a->later = s->may_wait;
-    return err_set(e, -EAGAIN, "cannot use the job's snapshot: %.200s", answer->error);
+    return err_set(e, -EAGAIN, "cannot use the job's frozen copy: %.200s", answer->error);
 }
 
 void frozen_job_add_environment(char ***env)
@@ -251,8 +251,8 @@ void frozen_job_finish(struct attempt *a)
     auto_free struct answer *answer = answer_of(a->spec, review);
     forget();
     if (answer->result < 0) {
-        auto_free char *text = text_fmt("the job may have read current files, because its snapshot "
-                                        "became unusable while it ran: %s",
+        auto_free char *text = text_fmt("the job may have read current files, because its frozen "
+                                        "copy became unusable while it ran: %s",
                                         answer->error);
         attempt_add_note(a, text, JOB_NOTE_ADVICE);
     }

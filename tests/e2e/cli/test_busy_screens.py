@@ -47,6 +47,23 @@ def test_why_answers_in_three_lines_and_names_the_job_whose_end_allows_the_start
     assert re.search(r"class +normal, tier 0", divvy.run("why", job).stdout), "a pipe has all rows"
 
 
+def test_a_terminal_explains_memory_limits_and_the_qos_and_a_pipe_keeps_its_words(box):
+    box.machine.up("rtx4090")
+    divvy = box.divvy
+    divvy.configure("gpus: {default: {pool: queue, mode: shared}}\nqos: {urgent: {priority: 10}}\n")
+    divvy.start()
+    running = submit(divvy, "--gpu-mem", "16G")
+    divvy.wait_state(running, "running")
+    waiting = submit(divvy, "--gpu-mem", "16G", "--qos", "urgent")
+    for words, on_screen, piped in [
+        (("gpus",), "shared, soft memory limits: 16.0 GiB of", "shared, cooperative"),
+        (("show", running), "shared, soft memory limits", "shared, cooperative"),
+        (("why", waiting), "urgent, priority 10", "urgent, tier 10"),
+    ]:
+        assert on_screen in "\n".join(screen(divvy, *words))
+        assert piped in divvy.run(*words).stdout
+
+
 def test_the_queue_shortens_requests_before_names(box):
     divvy = start(box, "a100-80gb")
     names = [f"finetune-llama-{size}" for size in ("7b", "13b", "70b")]

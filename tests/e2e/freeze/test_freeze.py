@@ -136,7 +136,7 @@ def test_a_damaged_snapshot_prevents_the_start(divvy, project, damage):
     project.shell(f"cd .divvy-snapshots/*/; {damage}")
     divvy.run("release", job)
     done = divvy.run("wait", job, check=False)
-    assert done.returncode != 0 and "snapshot is damaged or missing" in done.stderr
+    assert done.returncode != 0 and "frozen copy is damaged or missing" in done.stderr
     assert not list(project.path.glob("r?n"))
     project.finish(divvy.submit("--again", job, "--freeze"))
     assert (project.path / "ran").exists()

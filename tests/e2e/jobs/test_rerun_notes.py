@@ -69,7 +69,7 @@ def test_a_rerun_names_old_code_that_only_some_tasks_keep(divvy, project, scope)
     assert "copies the latest run, #3," in again("1_0")
     again("1_1")
     said = again(1, *scope, "--failed")
-    assert said.count("job.sh as it was first submitted") == said.count("files of the job's snapshot") == 1
+    assert said.count("job.sh as it was first submitted") == said.count("the job's frozen files") == 1
 
 
 def test_a_correction_warns_if_only_a_directory_keeps_the_parameter(divvy):

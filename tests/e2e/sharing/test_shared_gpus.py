@@ -44,7 +44,7 @@ def promised(divvy):
 def test_jobs_share_a_card_as_long_as_their_promises_fit_it(shared):
     divvy = shared("rtx4090:1")
     one, note = submit(divvy, "--gpu-mem", "6G")
-    assert note == "GPU memory: 6.0 GiB of gpu0, which other jobs can also use (shared, cooperative)"
+    assert note == "GPU memory: 6.0 GiB of gpu0, which other jobs can also use (shared, soft memory limits)"
     two, _ = submit(divvy, "--gpu-mem", "12G")
     assert divvy.show(one)["sharing"] == "shared, cooperative"
     assert "isolation" not in divvy.run("show", one).stdout

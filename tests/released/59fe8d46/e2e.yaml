@@ -50,6 +50,12 @@
     - [test_freeze, '"not frozen: later.py, train/__init__.py, notes.md"', '"not frozen: later.py, notes.md"']
 
 - class: wording
+  cause: Messages call the copy that --freeze makes a frozen copy, and say whether a shared GPU's memory limits are soft or hard.
+  replace:
+    - [test_freeze, '"snapshot is damaged or missing"', '"frozen copy is damaged or missing"']
+    - [test_shared_gpus, 'also use (shared, cooperative)"', 'also use (shared, soft memory limits)"']
+
+- class: wording
   cause: A corrected command gets the warnings of a submission.
   replace:
     - [test_sweep_reruns, '"has no {n}"', '"no argument contains {n}"']

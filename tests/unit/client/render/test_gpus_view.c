@@ -222,14 +222,15 @@ static void test_shares_are_listed_with_their_limits(void **state)
     inventory_add_share(c, UINT64_C(12) << 30, &bob);
     gpus_draw(&inv, &look, &got);
     assert_non_null(strstr(got.buf, "off    shared    1.0/24.0 GiB"));
-    assert_non_null(strstr(got.buf, "\n     shared, cooperative: 18.0 GiB of 23.5 GiB allocated\n"
+    assert_non_null(strstr(got.buf, "\n     shared, soft memory limits: "
+                                    "18.0 GiB of 23.5 GiB allocated\n"
                                     "       6.0 GiB  #41 alice serve 2h13m\n"
                                     "       12.0 GiB  #57 bob train-7b 41m\n"));
     c->mode = MODE_WHOLE;
     c->share_limits_enforced = true;
     gpus_draw(&inv, &look, &left);
-    assert_non_null(strstr(left.buf, "\n     shared, memory held: 18.0 GiB of 23.5 GiB allocated; "
-                                     "accepts no"));
+    assert_non_null(strstr(left.buf, "\n     shared, hard memory limits: 18.0 GiB of 23.5 GiB "
+                                     "allocated; accepts no"));
 }
 
 static void test_share_usage_is_shown_with_its_limit(void **state)
