@@ -1,4 +1,5 @@
 """The modules, includes and symbols of the source tree, for tests/lint."""
+import functools
 import os
 import pathlib
 import re
@@ -45,19 +46,26 @@ def module_of(name, dependencies):
     return next((parent for parent in parents if parent in named), parents[-1])
 
 
+@functools.cache
+def header_named(name, quoted_in, root):
+    """The tree's header that an include finds, or None. `quoted_in` is the directory that is searched first, if any."""
+    search = [quoted_in] * bool(quoted_in) + [root / "src", root / "plugins", root / "src/libdivvy"]
+    return next((source_name(f"{place}/{name}", root) for place in search if os.path.isfile(f"{place}/{name}")), None)
+
+
+@functools.cache
 def includes(root=ROOT):
     """(file, line, its module, header) for each include of the tree's own headers, however it is spelled."""
-    dependencies = table()
+    dependencies, found = table(), []
     for path in sorted([*root.glob("src/*/**/*.[ch]"), *root.glob("plugins/*/**/*.[ch]")]):
         module = module_of(source_name(path, root), dependencies)
+        name, directory = path.relative_to(root), str(path.parent)
         for number, line in enumerate(path.read_text().splitlines(), 1):
-            found = re.match(r'\s*#\s*include\s*(["<])([^">]+)', line)
-            if not found:
-                continue
-            search = [path.parent] * (found[1] == '"') + [root / "src", root / "plugins", root / "src/libdivvy"]
-            header = next((place / found[2] for place in search if (place / found[2]).is_file()), None)
+            include = "include" in line and re.match(r'\s*#\s*include\s*(["<])([^">]+)', line)
+            header = include and header_named(include[2], directory if include[1] == '"' else None, root)
             if header:
-                yield path.relative_to(root), number, module, source_name(header, root)
+                found.append((name, number, module, header))
+    return found
 
 
 def symbols(paths, *options):
