@@ -40,6 +40,7 @@ def run_slice_job(divvy, gpu):
     divvy.wait_state(divvy.submit("--slice", "1g.10gb", "--gpu-type", gpu, "--", "true"), "completed")
 
 
+@pytest.mark.slow
 def test_a_removal_disables_the_mig_mode_of_jobs_and_keeps_the_pools(box, divvy):
     run_slice_job(divvy, "gpu0")
     divvy.run("slice", "create", "--yes", "gpu1", "3g.40gb")

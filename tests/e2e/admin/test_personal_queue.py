@@ -92,6 +92,7 @@ def test_stop_lists_the_jobs_and_start_resumes_them(own):
     assert [(job["state"], job["attempt"]) for job in map(own.wait, (running, pending))] == [("completed", 1)] * 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("call", ["socket", "connect"])
 def test_a_sandbox_is_named_and_the_queue_is_left_alone(own, call):
     pid = own.json("start")["pid"]

@@ -133,6 +133,7 @@ def test_what_ran_away_ends_with_its_job(private):
     assert not of_this_root(private, job)
 
 
+@pytest.mark.slow
 def test_killed_daemon_and_supervisor_leave_nothing(private):
     job = private.submit("--slice", "2g.20gb", "--", "sh", "-c", RUNS_AWAY)
     output = private.root.parent / f"divvy-{job}.out"

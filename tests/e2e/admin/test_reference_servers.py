@@ -108,6 +108,7 @@ def test_rented_works_through_one_users_queue(box):
         server.assert_sound()
 
 
+@pytest.mark.slow
 def test_unified_gives_shares_and_whole_gpus(box):
     with Server(box, "unified") as server:
         server.first_day({"user1": "nlp-lab", "user2": "nlp-lab"}, modes={"gpu0": "shared"},

@@ -63,6 +63,7 @@ def test_sighup_applies_keys_that_are_read_at_startup(server):
     assert (status["pid"], status["cards_queue"], status["isolation"]) == (server.daemon.pid, 0, "none")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change, reason", [
     (lambda file: file.write_text("default_time: 2h\nmax_tiem: 1d\n"), "divvy.yaml:2:1"),
     (lambda file: file.write_text("default_time: 2h\nlaunch: systemd\n"), "launch: systemd"),

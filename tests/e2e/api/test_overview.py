@@ -2,6 +2,8 @@
 import os
 import pwd
 
+import pytest
+
 import harness
 from api_jobs import WHOLE, get, start, submit
 
@@ -94,6 +96,7 @@ def test_the_caller_and_their_accounts(box):
     assert (me["accounts"], me["default_account"]) == (["nlp", "open"], "nlp")
 
 
+@pytest.mark.slow
 def test_an_unmanaged_process_has_its_owner(box):
     divvy = start(box, "rtx4090:1")
     box.machine.program("trainer")

@@ -95,6 +95,7 @@ def test_the_state_decides_what_a_word_means(divvy):
     assert sorted((work / "runs").read_text().split()) == ["0", "1", "1"]
 
 
+@pytest.mark.slow
 @pytest.mark.root
 def test_an_operators_guess_leaves_other_users_jobs(divvy):
     divvy.submit("--hold", "true")

@@ -596,6 +596,7 @@ def test_cancel_by_a_filter_that_cannot_be(divvy, words, code, sentence):
     assert divvy.show(job)["state"] == "pending", "nothing is half done"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cards", ["", ",", "gpu0,gpu", "gpu0,"])
 def test_what_names_no_card_changes_none(divvy, cards):
     done = divvy.run("pool", cards, "off", check=False)

@@ -2,6 +2,8 @@
 import re
 import signal
 
+import pytest
+
 import harness
 
 
@@ -51,6 +53,7 @@ def test_verbs_values_and_commands_without_divvyd(box):
     assert box.divvy.run("complete", check=False).returncode == 2
 
 
+@pytest.mark.slow
 def test_live_values(box, machine):
     divvy = box.divvy
     divvy.configure("cards:\n  default: {pool: queue, mode: auto}\n")

@@ -29,6 +29,7 @@ def test_an_unknown_profile_names_those_that_are(divvy):
     assert nothing_was_queued(divvy)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words, says", [
     (["--gpus", "3"], ["3", "2"]),
     (["--slice", "7g.80gb:3"], ["7g.80gb"]),

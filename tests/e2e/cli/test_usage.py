@@ -54,6 +54,7 @@ def test_a_slice_without_a_process_is_idle(divvy):
     assert past["busy"]["idle_card_hours"] < past["busy"]["seen_card_hours"]
 
 
+@pytest.mark.slow
 def test_a_restart_forgets_nothing_that_was_written_down(divvy):
     """divvyd writes what it saw when it ends, and at the first look after a start."""
     divvy.submit("--gpus", "1", "--output", "/dev/null", "--", "sleep", "1000")

@@ -151,6 +151,7 @@ def test_all_of_it_fits_in_eighty_columns(divvy):
         assert not [line for line in drawn.splitlines() if len(line) > 80], drawn
 
 
+@pytest.mark.slow
 def test_names_that_a_table_might_choke_on_come_back_from_the_csv(divvy):
     names = ["a,b", 'say "hi"', "na\u00efve \u2603", "=1+1", " leading", "a;b"]
     jobs = [submit(divvy, ALICE, "--name", name, command=("true",)) for name in names]

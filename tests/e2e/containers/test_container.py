@@ -285,6 +285,7 @@ def start(box, path):
     return box.divvy
 
 
+@pytest.mark.slow
 @needs_root
 def test_apptainer_is_asked_for_what_divvy_promises(box, stand_in):
     """Only how it is called: a stand-in takes the words."""

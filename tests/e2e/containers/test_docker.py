@@ -481,6 +481,7 @@ def sleep_in_container(box, stand_in, home):
     return divvy, job, user.tracked(job)["supervisor"]["pid"]
 
 
+@pytest.mark.slow
 def test_docker_is_asked_for_what_divvy_promises(box, stand_in, home):
     divvy = begin(box, stand_in)
     user = User(divvy, home)
@@ -547,6 +548,7 @@ def test_a_daemon_that_hangs_keeps_the_job_from_being_over(box, stand_in, home):
     no_cgroup_of(divvy, job)
 
 
+@pytest.mark.slow
 def test_cancelled_before_there_is_a_container_it_need_not_wait(box, stand_in, home):
     divvy = begin(box, stand_in, "docker: pull\n", grace="1h")
     user = User(divvy, home)
@@ -612,6 +614,7 @@ def test_docker_is_off_until_the_administrator_allows_it(box, stand_in, home):
     assert not (stand_in.folder / "calls").exists()
 
 
+@pytest.mark.slow
 def test_docker_is_taken_where_there_is_nothing_else(box, stand_in, home):
     stand_in.env["PATH"] = str(stand_in.folder)
     divvy = begin(box, stand_in)

@@ -73,6 +73,7 @@ def test_a_docker_job_has_a_name_a_home_and_a_linker_cache(box, homes, gpu, comp
     assert "/libcuda.so.1" in cache and "--cap-drop=ALL" in cache and ("--compat=" in cache) == compat
 
 
+@pytest.mark.slow
 def test_only_a_user_of_docker_mounts_any_directory(box):
     run = serve(box, "docker: on\n")
     job = ("--container-runtime", "docker", "--container", "image", f"--container-arg=--volume={box.folder}/home/data:/data")

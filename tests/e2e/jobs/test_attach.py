@@ -120,6 +120,7 @@ def test_a_command_that_is_not_there_and_a_task_that_is_not_there(divvy, job):
     assert other.returncode == 125 and "no task 3" in other.stderr
 
 
+@pytest.mark.slow
 def test_each_task_can_be_entered(divvy, out):
     job = divvy.submit("--slice", "1g.10gb:2", "--output", out / "log", "--", "sleep", "1000")
     divvy.wait_state(job, "running")

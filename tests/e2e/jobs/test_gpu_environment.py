@@ -94,6 +94,7 @@ def test_wsl2_has_no_isolation(box):
     assert "no NVIDIA driver" not in divvy.said()
 
 
+@pytest.mark.slow
 @filtered
 @pytest.mark.parametrize("mode, options, renders", [
     ("whole", ("--gpus", "1"), True), ("shared", ("--gpu-mem", "4G"), True),

@@ -69,6 +69,7 @@ def test_scontrol_has_the_same_rights(server):
     assert (shown["name"], shown["limit_us"], shown["changed_by"]) == ("mine", 5400e6, "daemon")
 
 
+@pytest.mark.slow
 def test_an_operator_still_changes_resources_limits_and_scheduling(server):
     first = server.submit("--hold", "--", "true")
     array = server.submit("--hold", "--array", "0-2", "--", "true")

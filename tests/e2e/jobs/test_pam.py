@@ -64,6 +64,7 @@ def test_only_a_module_replaces_the_umask_of_the_submitter(pam, module, expected
         os.umask(before)
 
 
+@pytest.mark.slow
 def test_modules_that_set_credentials_are_asked(pam, box):
     """pam_env as an auth module sets its variables then; so do modules for Kerberos and for groups."""
     conf = box.folder / "env.conf"
@@ -75,6 +76,7 @@ def test_modules_that_set_credentials_are_asked(pam, box):
     assert output(box) == ["yes"]
 
 
+@pytest.mark.slow
 def test_a_session_is_open_as_long_as_the_job(pam, box):
     said = box.folder / "said"
     divvy = pam("account required pam_permit.so\n"
@@ -177,6 +179,7 @@ def test_a_directory_that_is_away_costs_nobody_his_job(pam, box, session):
     assert divvy.wait(job)["state"] == "completed" and output(box) == ["ran"]
 
 
+@pytest.mark.slow
 def test_divvy_run_stays_until_the_session_opens(pam, box):
     divvy = pam(AWAY)
     client = subprocess.Popen(["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", divvy.client, "run", "--",
@@ -208,6 +211,7 @@ def test_divvy_run_follows_a_job_whose_first_attempt_it_missed(pam):
     assert (client.communicate(timeout=harness.PATIENCE)[0], client.returncode) == ("ran\n", 0)
 
 
+@pytest.mark.slow
 def test_cancel_does_not_wait_for_a_session(pam, box):
     divvy = pam("account required pam_permit.so\nsession required pam_exec.so {folder}/hook\n")
     hook = box.folder / "hook"

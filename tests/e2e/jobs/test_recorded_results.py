@@ -42,6 +42,7 @@ def test_an_error_outlasts_its_log(divvy, box):
         assert "KeyError: first" in divvy.run(command, 1, check=False).stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("log, is_shared", [("--output=log", True), ("--error=log", True), ("--output=log{n}", False)])
 def test_an_error_in_a_shared_log_is_not_attributed_to_one_task(divvy, log, is_shared):
     fail = "sh", "-c", "echo KeyError: $0 >&2; false", "{n}"
@@ -82,6 +83,7 @@ def test_a_sweep_expires_whole_and_the_history_keeps_its_results(divvy, box):
     assert "accuracy" not in divvy.run("history").stdout
 
 
+@pytest.mark.slow
 @pytest.mark.root
 def test_operators_see_the_values_but_not_the_line(divvy, home):
     restart(divvy, "operators: daemon\n")
@@ -94,6 +96,7 @@ def test_operators_see_the_values_but_not_the_line(divvy, home):
             assert ["value1" in seen, "line-value1" in seen] == expected, (user, command)
 
 
+@pytest.mark.slow
 @pytest.mark.root
 @pytest.mark.parametrize("swap", ["ln -sf ../../closed/log out/log", "mv out old; ln -s ../closed out"])
 def test_root_does_not_follow_a_link_that_replaced_a_log(divvy, box, home, swap):
@@ -110,6 +113,7 @@ def test_root_does_not_follow_a_link_that_replaced_a_log(divvy, box, home, swap)
         assert "secret" not in done.stdout + done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.root
 def test_a_failed_start_shows_no_path_to_other_users(divvy, box, home):
     divvy.run("submit", "--hold", "--name", "missing", "--", "./unannounced", user=OWNER, cwd=home)

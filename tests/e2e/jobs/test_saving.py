@@ -325,6 +325,7 @@ def test_a_warning_for_programs_reaches_the_commands_of_a_handler(attempt, name)
     assert attempt.output().split() == ["up", str(-signal.Signals[f"SIG{name}"])]
 
 
+@pytest.mark.slow
 def test_a_warning_for_all_reaches_a_process_without_a_handler(divvy, box):
     out = box.folder / "out"
     code = ("import signal, subprocess; signal.signal(signal.SIGUSR1, lambda *_: None); "

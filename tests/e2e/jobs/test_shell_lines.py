@@ -77,6 +77,7 @@ def test_lines_and_quoted_commands_give_the_files_of_a_shell(divvy):
     assert divvy.run("submit", "--wait", f"echo {'x' * 300}; exit 3", check=False).returncode == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("places", [SIMPLE_PLACES, {**SIMPLE_PLACES, **NESTED_PLACES}], ids=["simple", "nested"])
 def test_values_stay_text(divvy, places):
     folder = project(divvy)

@@ -378,6 +378,7 @@ def test_a_job_waits_for_the_devices_of_its_slice(site, machine):
     assert site.divvy.wait(job)["state"] == "completed"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options, task, position", [([], "", 0), (["--array", "3,7"], "_7", 1)])
 def test_wait_names_the_dependency_that_could_not_start(site, options, task, position):
     first = site.stuck(*options, "--", "true")

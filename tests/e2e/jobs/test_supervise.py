@@ -136,6 +136,7 @@ def test_stop_before_the_start_runs_nothing(attempt):
     assert attempt.output() == "" and attempt.read("started") is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cgroup", [False, pytest.param(True, marks=needs_tree)])
 def test_what_left_the_session_is_killed_too(attempt, cgroup):
     end = attempt.run("sh", "-c", "setsid sh -c 'setsid sleep 1000 & sleep 1000' & sleep 0.2; exit 4",

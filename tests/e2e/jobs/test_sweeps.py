@@ -108,6 +108,7 @@ def test_batch_arguments_are_private(divvy, box):
         assert seen == [True, False, True, False], command
 
 
+@pytest.mark.slow
 @pytest.mark.root
 def test_values_are_as_private_as_commands(divvy):
     words = ("--param", "k=secret", "-o", "/dev/null", "--", "echo", "{k}")
@@ -149,6 +150,7 @@ def test_one_command_holds_changes_or_releases_a_batch_file(divvy, box):
     assert divvy.ask("POST", "/v1/batch/again?batch_id=2", {"jobs": [{"id": 1}]})[0] == 400
 
 
+@pytest.mark.slow
 def test_a_file_of_several_requests_is_one_sweep_across_a_crash(divvy, box):
     batch(divvy, box, ["true"] * 260, "--hold", *REPORT)
     divvy.run("cancel", 1)

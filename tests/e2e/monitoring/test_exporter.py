@@ -165,6 +165,7 @@ def test_a_file_that_was_emptied_opens_nothing(stand_in, exporter):
         assert one.curl("/metrics", "--user", "prometheus:open sesame") == (200, PAGE)
 
 
+@pytest.mark.slow
 def test_a_truncated_file_removes_no_protection(stand_in, exporter, certificates):
     tls = f"tls_server_config:\n  cert_file: {certificates}/server.crt\n  key_file: {certificates}/server.key\n"
     clients = f"  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: {certificates}/ca.crt\n"

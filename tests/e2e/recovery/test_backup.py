@@ -103,6 +103,7 @@ def test_without_a_backup_an_empty_database_keeps_running_jobs(box, machine):
     until(lambda: output.read_text() == "7\n7\n", "the task runs again with its index")
 
 
+@pytest.mark.slow
 def test_a_restore_reverts_everything_but_running_jobs(box):
     """Restores a copy that was made while divvyd ran, as sqlite3's .backup command makes it."""
     box.machine.up("a100-80gb:3")

@@ -225,6 +225,7 @@ def test_a_log_of_another_user_is_refused(box, divvy):
     assert f"{log} would change the database, but has another owner" in refusal(divvy, "restore", "--yes", copy)
 
 
+@pytest.mark.slow
 def test_a_copy_of_each_release_is_restored_in_its_own_format(box):
     divvy, database = box.divvy, state_of(box.divvy) / "divvy.db"
     database.parent.mkdir(parents=True)

@@ -91,6 +91,7 @@ def test_an_unreadable_record_is_reported_and_never_backed_up(divvy, services):
     assert db.advises(divvy.run("history", check=False))
 
 
+@pytest.mark.slow
 def test_a_field_of_a_newer_release_is_reported_and_kept(divvy, services):
     job = divvy.submit("--hold", "--nice", "3", "--", "true")
     services.apply(replicas=0)

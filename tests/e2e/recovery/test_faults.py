@@ -89,6 +89,7 @@ def test_a_full_disk_refuses_and_loses_nothing(small_disk):
 
 # ---- the store ----
 
+@pytest.mark.slow
 def test_a_job_ends_though_somebody_has_the_store_locked_then(box, machine):
     box.divvy.configure("cards: {default: {pool: queue, mode: whole}}\n")
     divvy = box.divvy.start()

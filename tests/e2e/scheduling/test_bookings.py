@@ -134,7 +134,7 @@ def test_a_conflict_names_the_next_free_time(box):
 @pytest.mark.slow
 def test_a_conflict_with_a_process_outside_the_queue_names_it(box):
     site = Site(box, gpus="a100-80gb:1")
-    box.machine.program("trainer")
+    box.machine.program("trainer", "--mem", "40G")
     until(lambda: "not a Divvy job" in site.divvy.run("gpus").stdout, "divvyd sees the process")
     refusal = site.refusal("--gpus", "1", "--time", "1h")
     assert "gpu0 is held by pid " in refusal and "trainer" in refusal

@@ -68,6 +68,7 @@ def test_the_administrators_gpu_test_is_no_reason_to_leave_a_gpu(box):
     wait_for_running(divvy, 4)
 
 
+@pytest.mark.slow
 @two_users
 def test_the_owner_is_told_how_to_use_the_free_gpu(box):
     divvy = start(box)

@@ -48,6 +48,7 @@ def test_a_held_job_waits_until_it_is_released(divvy):
     assert "ended already" in refused(divvy, "release", job)
 
 
+@pytest.mark.slow
 def test_a_hold_keeps_a_waiting_job_back_and_lets_a_running_one_finish(divvy, out):
     first = divvy.submit("--gpus", "2", "--", *gated(out))
     divvy.wait_state(first, "running")
@@ -97,6 +98,7 @@ def test_a_nice_job_starts_after_its_owners_others(divvy, out, box):
     assert (out / "order").read_text().split() == ["usual", "sweep", "last"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", ["-1", "2147483646", "low", ""])
 def test_how_nice_a_job_can_be(divvy, value):
     said = refused(divvy, "submit", "--nice", value, "--", "true")
@@ -364,6 +366,7 @@ def test_a_dependency_on_an_array_is_decided_by_the_right_task(divvy, out):
     assert {divvy.wait(job)["state"] for job in waiting.values()} == {"completed"}
 
 
+@pytest.mark.slow
 def test_ten_thousand_tasks_are_one_spec(divvy, box):
     job = divvy.submit("--array", "0-9999", "--hold", "--output", "/dev/null", "--", "true",
                        env={"BIG": "x" * 50000})

@@ -379,6 +379,7 @@ def test_a_short_booking_does_not_take_a_reserved_gpu_for_a_week(box, waits):
     assert site.await_start(wide) if waits else site.is_left_alone(job)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("booking, next_booking, hours", [("1m", None, 24), ("2d", None, 48), ("1h", 5, 5)])
 def test_without_soft_defaults_a_job_gets_the_later_of_its_booking_and_its_default(box, booking, next_booking, hours):
     site = Site(box, config="")

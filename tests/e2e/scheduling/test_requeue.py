@@ -138,6 +138,7 @@ def test_one_that_asked_for_it_is_tried_again(divvy, box):
     assert charge(box, job, 1) == 0 < charge(box, job, 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cancelled", [False, True])
 def test_a_power_cut_under_a_job(divvy, box, cancelled):
     """Supervisor, daemon and job are gone at once, and `started` is of another boot."""

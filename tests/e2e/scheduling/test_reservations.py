@@ -1,4 +1,6 @@
 """Starts that are kept for jobs that wait: each a time and a place, which nobody delays."""
+import pytest
+
 import harness
 
 HOUR = 3600e6
@@ -68,6 +70,7 @@ def test_a_restart_books_anew(box, machine):
     assert abs(divvy.show(whole)["expected_start_wall_us"] - before) < 60e6
 
 
+@pytest.mark.slow
 def test_the_first_in_line_stays_before_later_ones(box):
     """Whatever starts and ends around them: it asks for two cards, who comes later for three."""
     divvy = box.divvy

@@ -62,6 +62,7 @@ def test_a_job_on_the_spare_gpu_can_be_extended_to_a_day_from_now(box):
     assert "is extended although" in server.divvy.run("change", job, "--time", "35h").stderr
 
 
+@pytest.mark.slow
 @pytest.mark.unsanitized  # there the supervisor is not static, so its clock would move too
 def test_a_job_without_time_has_max_time_and_counts_as_long_after_a_day(box):
     server = Server(box, "rtx4090:2", "max_time: 34h\nlong_jobs: {over: 1d, spare_gpus: 1}\n")

@@ -101,6 +101,7 @@ def test_a_preempted_interactive_job_ends_with_its_client(box, machine):
     assert divvy.show(other - 1)["state"] == "preempted"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("status, state, restart", [(0, "completed", False), (3, "failed", False), (0, "completed", True)])
 def test_a_job_that_has_finished_keeps_its_result(box, machine, status, state, restart):
     divvy = start(box, hook(box, "epilog", SLOW_EPILOG))

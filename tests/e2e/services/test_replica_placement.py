@@ -134,6 +134,7 @@ def test_a_replica_moves_before_maintenance_also_if_divvyd_is_killed(box):
     assert "moved: " in moved["reason"] and "restarted" not in moved["reason"]
 
 
+@pytest.mark.slow
 def test_a_layout_waits_for_a_replica_until_it_can_move(box):
     services, divvy = start(box, 2), box.divvy
     chat = services.apply(slice="3g.40gb")

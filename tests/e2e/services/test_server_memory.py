@@ -87,6 +87,7 @@ def test_the_size_is_found_through_wrappers(box):
     assert "would ignore the options" in start("--preset=vllm", "--", "bash", "-eo", "pipefail", "-c", "vllm serve M").stderr
 
 
+@pytest.mark.slow
 def test_each_kind_of_fraction_fits_the_share_beside_a_neighbor(box):
     divvy = serve(box)
     divvy.submit("--gpu-mem=20G", "--", "divvy-probe", "--mem", "16G", "--seconds", "600")

@@ -114,6 +114,7 @@ def test_no_task_shares_a_gpu_if_the_last_runs_out_of_memory(box):
     assert divvy.show(4)["state"] == "failed"
 
 
+@pytest.mark.slow
 def test_a_task_that_outgrows_the_measurement_ends_the_sharing(box):
     divvy = serve(box)
     sweep(box, ["5G", "5G", "6G", "5G", "5G", "5G"])
@@ -182,6 +183,7 @@ def test_the_last_task_passes_no_earlier_job(box, who):
     assert address(divvy, first + 1) == SHARE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [("--gpu-mem", "auto"), ("--gpus", "1", "--retries", "1", "--error", "err-%j")])
 def test_the_error_of_a_rerun_is_not_that_of_its_earlier_attempt(box, options):
     divvy = serve(box)

@@ -68,6 +68,7 @@ def test_a_borrower_that_returns_memory_in_time_goes_on(box, mechanism):
     assert (borrower.show()["state"], borrower.show()["attempt"], borrower.show()["reason"]) == ("running", 1, None)
 
 
+@pytest.mark.slow
 def test_a_borrower_is_requeued_after_its_whole_grace_period_across_restarts(box):
     gpu = SharedGpu(box, "driver")
     borrower, _, waiter = recall(gpu)

@@ -91,6 +91,7 @@ def test_the_processes_of_a_job_share_its_grant_and_others_run(holders):
     assert exempt.read() == (0, 0, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["legacy", "profiler", "clone"])
 def test_the_gates_own_driver_calls_do_not_disturb_the_program(holders, pattern):
     grants = holders.add("job", 0.5)

@@ -34,6 +34,7 @@ def test_a_task_that_outgrows_the_measured_size_runs_again_before_its_siblings(b
     assert len((box.folder / "ended").read_text().split()) == 6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option, attempts", [("--error=err-%j", 2), ("--no-requeue", 1)])
 def test_only_a_lack_of_memory_is_rerun_and_only_once(box, option, attempts):
     divvy = serve(box)

@@ -234,6 +234,7 @@ def test_an_interactive_job_is_warned_of_its_time_limit(server):
     assert server.output(1).count("this job will be stopped at its time limit in ") == 1
 
 
+@pytest.mark.slow
 def test_an_interactive_job_loses_only_the_process_that_grew(server):
     divvy = server.start("rtx4090:1", "shared")
     kernel = f"{PROBE} -q --seconds 6000 --mem"

@@ -140,6 +140,7 @@ def test_its_output_says_once_that_it_has_too_much_and_how_it_ended(box: harness
                                f"divvy: this job was killed: GPU memory limit exceeded (it used {used}); request more with --gpu-mem\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("terminal", [False, True])
 def test_who_is_attached_reads_it_where_he_is(box: harness.Box, terminal: bool) -> None:
     box.machine.up("rtx4090:1")

@@ -57,6 +57,7 @@ def test_rented_uses_the_search_path(box):
         server.assert_sound()
 
 
+@pytest.mark.slow
 def test_unified_limits_a_share_of_system_memory(box):
     with Server(box, "unified") as server:
         server.first_day({"user1": "nlp-lab"}, modes={"gpu0": "shared"}, unproved=("memory", "no-more"))

@@ -143,6 +143,7 @@ def test_conform_prints_where_a_shipped_board_is_wrong(box):
     assert '"multiprocessors":36' in done.stdout and '"multiprocessors":40' in done.stdout
 
 
+@pytest.mark.slow
 def test_recording_spares_a_busy_gpu_and_returns_an_idle_one_to_the_queue(box):
     divvy = start(box, "auto", "a30:2")
     job = divvy.submit("--gpus", "1", "--", "divvy-probe", "--seconds", "600")
@@ -179,6 +180,7 @@ def test_a_vgpu_host_is_only_read_and_is_reproduced(box, interface):
         sorted((one["type"], one["address"], one["placement"], one["license"]) for one in before["vgpus"])
 
 
+@pytest.mark.slow
 def test_enabled_virtual_functions_keep_mig_as_it_is(box):
     box.machine.up("--vgpu", "mdev", "a100-40gb", "t4")
     harness.run(box.machine.folder / "root/usr/lib/nvidia/sriov-manage", "-e", "ALL", env=box.machine.env)

@@ -64,6 +64,7 @@ def test_submitit_gets_only_a_port_that_the_user_chose(shell):
     assert port("", first="true").isdigit()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("interpreter", ["/bin/bash --login", "/usr/bin/env -S bash -l", "/bin/sh -l"])
 def test_a_login_script_has_srun_its_profile_and_its_own_path(shell, interpreter):
     done = shell("echo 'PATH=/usr/bin:/bin; module() { echo loaded; }' >.profile\n"

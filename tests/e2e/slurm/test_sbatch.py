@@ -74,6 +74,7 @@ def test_what_contradicts_is_refused_with_its_line(divvy, box, line, said):
     assert f"{path}:3" in done.stderr or line.startswith("--array"), done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line, cards, left_out", [
     ("--gres=gpu:1,tmpdisk:100", 1, "tmpdisk:100"), ("--gres=lscratch:20,gpu:2", 2, "lscratch:20"),
     ("--gres=mig:2g.20gb:1", 1, ""), ("--tres-per-task=gres/gpu:1", 1, ""),

@@ -62,6 +62,7 @@ def test_what_sbatch_is_told_counts_before_the_script(slurm, divvy, box):
     assert (shown["asks"], shown["limit_us"], shown["name"]) == ("1g.10gb", 300 * 10**6, "first")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("call", ["sbatch --parsable --wrap 'echo $0 in $PWD'", "sbatch --parsable",
                                   "sbatch --parsable /dev/stdin"])
 def test_commands_and_standard_input(slurm, divvy, box, call):
@@ -520,6 +521,7 @@ def test_sinfo_lists_a_type_with_several_models_once(box):
     assert run(harness.PROGRAMS / "srun/sinfo", "-h", "-o", "%G", env=env).stdout == "gpu:a100:2,gpu:l40s:1\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("submit, prefix", [("sbatch --parsable", "slurm"), ("divvy submit", "divvy")])
 def test_a_percent_sign_in_the_directory_is_not_a_specifier(slurm, box, submit, prefix):
     directory = box.folder / "10%a%j%%"

@@ -109,6 +109,7 @@ def test_all_requests_reach_the_other_nodes_and_can_be_removed(box, etc):
     assert "gpu_means_whole = false" in after["job_submit.lua"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setting", ["Type=a100 ", "Type=big ", ""])
 def test_a_returned_gpu_gets_the_type_that_only_gres_conf_has(box, etc, setting):
     adopt(box, etc, "n", {"slurm.conf": "NodeName=n Gres=gpu:3\n",

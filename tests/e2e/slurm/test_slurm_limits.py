@@ -85,6 +85,7 @@ def test_no_slice_is_billed_nothing(site):
     assert "GRES/mig:1g.10gb=2,GRES/unit:mem=2\n" in site["slurm.conf"]
 
 
+@pytest.mark.slow
 def test_a_priority_for_gpus_is_named(site):
     nodes = "NodeName=b[1-3] Gres=gpu:a100:1\n"  # so four plain GPUs, and one of Divvy's
     for flags, weight in (("", 1000), ("PriorityFlags=NO_NORMAL_TRES\n", 500)):

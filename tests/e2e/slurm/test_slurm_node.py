@@ -5,6 +5,8 @@ import json
 import os
 import pwd
 
+import pytest
+
 import harness
 from clocks import Clock
 from recorded_use import add_hours, database, noon_us
@@ -34,6 +36,7 @@ def test_a_users_first_job_is_listed_under_the_name(box):
         assert [line["key"] for line in divvy.json("usage", "--by", key)["lines"]] == [user.pw_name]
 
 
+@pytest.mark.slow
 def test_usage_that_was_recorded_under_a_uid_joins_the_users_row(box):
     divvy = start(box)
     user = next(one for one in pwd.getpwall() if one.pw_uid not in (0, os.getuid()))

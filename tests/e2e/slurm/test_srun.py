@@ -3,6 +3,8 @@
 import re
 import sys
 
+import pytest
+
 from harness import until
 from host import require
 
@@ -176,6 +178,7 @@ def test_labelled_output_that_is_lost_is_no_success(divvy, box):
     assert "cannot forward the output of task 3: No space left on device" in said
 
 
+@pytest.mark.slow
 def test_labels_wait_for_a_reader_whatever_the_pipe_says(divvy, box):
     (box.folder / "shy.py").write_text(
         "import fcntl, os, subprocess, sys, time\n"

@@ -51,6 +51,7 @@ def test_top_without_divvyd_holds_no_gpu_of_a_vgpu_host(box):
     assert machine.status()["cards"][1]["vgpu"]["vfs"] == 16
 
 
+@pytest.mark.slow
 def test_an_ignored_gpu_is_never_opened(box):
     require("Landlock")
     machine, divvy = box.machine.up("a100-80gb:2"), box.divvy
