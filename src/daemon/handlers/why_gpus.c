@@ -120,6 +120,21 @@ static void add_stuck_jobs(const struct daemon *d, const struct inventory_gpu *c
     }
 }
 
+/* The holders' ends are the scheduler's, which assume that a share's time limit grows in full. */
+static void add_growing_limits(const struct daemon *d, const struct inventory_gpu *c,
+                               struct reason *r)
+{
+    for (size_t i = 0; i < c->share_count; i++) {
+        const struct holder *h = &c->shares[i].holder;
+        const struct job *j = h->kind == HOLDER_JOB ? jobs_find(d, h->job_id) : NULL;
+        if (j && j->bound_us > j->limit_us && j->state != JOB_ENDING) {
+            add_words(r, "such an end is the latest possible, because a time limit grows while "
+                         "other jobs slow its job down");
+            return;
+        }
+    }
+}
+
 static void add_closed(struct reason *r, const struct inventory_gpu *c, enum gpu_closed_reason why)
 {
     if (why == CLOSED_POOL)
@@ -193,6 +208,7 @@ static void why_gpu(struct daemon *d, const struct inventory_gpu *c, struct now 
         add_closed(&r, c, why);
     add_booking(d, c, &r, now);
     add_holders(d, c, &r, now, v);
+    add_growing_limits(d, c, &r);
     add_stuck_jobs(d, c, &r);
     for (size_t i = 0; i < c->gpu.slice_count && !c->quarantined; i++)
         add_unhealthy_slice(&r, c, i);

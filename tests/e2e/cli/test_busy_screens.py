@@ -28,6 +28,8 @@ def test_the_box_of_a_gpu_share_shows_the_time_until_its_limit(box):
     top = divvy.run("top", "--once", env={"LC_ALL": "C.UTF-8", "COLUMNS": "120"}).stdout
     (box_line,) = [line for line in top.splitlines() if "4090" in line and "train" in line]
     assert re.search(r"\b(2h00m|1h5\dm)", box_line), top
+    why = " ".join(" ".join(screen(divvy, "why", submit(divvy, "--gpu-mem", "16G"))).split())
+    assert "such an end is the latest possible" in why, "why counts with the six hours"
 
 
 def test_why_answers_in_three_lines_and_names_the_job_whose_end_allows_the_start(box):
