@@ -49,6 +49,16 @@ void finding_next_reset(const struct facts *f, struct finding *x, const char *wo
         finding_next(x, "sudo divvy maintenance end");
 }
 
+void finding_next_reboot(const struct facts *f, struct finding *x)
+{
+    bool has_jobs = f->daemon == FACT_YES; /* a reboot would end them */
+    if (has_jobs)
+        finding_next(x, "sudo divvy maintenance begin");
+    finding_next(x, "sudo reboot");
+    if (has_jobs)
+        finding_next(x, "sudo divvy maintenance end");
+}
+
 bool gpu_selection_find(const struct facts *f, gpu_test_fn test, struct gpu_selection *ret)
 {
     size_t count = 0;

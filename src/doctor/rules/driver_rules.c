@@ -164,7 +164,7 @@ static void version_mismatch(const struct facts *f, struct findings *ret)
                     : "The driver was updated, and the old module stays loaded until "
                       "the next boot.");
     if (f->contained != FACT_YES)
-        finding_next(x, "sudo reboot");
+        finding_next_reboot(f, x);
 }
 
 static void stub_library(const struct facts *f, struct findings *ret)

@@ -22,7 +22,7 @@ MESSAGE_RULE(mismatch)
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "the driver's module and library versions differ");
     finding_why(x, "The driver was updated, and the old module stays loaded until the next boot.");
-    finding_next(x, "sudo reboot");
+    finding_next_reboot(f, x);
 }
 
 MESSAGE_RULE(unreachable)

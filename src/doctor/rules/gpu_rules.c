@@ -36,7 +36,7 @@ static void gpu_lost(const struct facts *f, struct findings *ret)
                    "slot. nvidia-smi then hides the healthy GPUs too. If a reboot does not bring "
                    "it back, power-cycle the machine.");
     finding_next(x, LOG);
-    finding_next(x, "sudo reboot");
+    finding_next_reboot(f, x);
 }
 
 static bool is_unresponsive(const struct facts *f, size_t i)
@@ -182,7 +182,7 @@ static void recovery(const struct facts *f, struct findings *ret)
     if (action == RECOVERY_IMEX_DOMAIN)
         finding_next(x, "systemctl status nvidia-imex");
     else if (health_cleared_by(&h) == CLEARED_BY_REBOOT)
-        finding_next(x, "sudo reboot");
+        finding_next_reboot(f, x);
     else
         finding_next_reset(f, x, s.words.buf, s.numbers.buf);
 }
@@ -225,7 +225,7 @@ static void pages_pending(const struct facts *f, struct findings *ret)
                                     s.names.buf, ONE_OR_MORE(s.count, "needs", "need"));
     finding_why(x, "Until then a program that uses one of these pages can fail.");
     finding_next(x, "nvidia-smi -q -d PAGE_RETIREMENT -i %s", s.numbers.buf);
-    finding_next(x, "sudo reboot");
+    finding_next_reboot(f, x);
 }
 
 static bool has_errors(const struct facts *f, size_t i)

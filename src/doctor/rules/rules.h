@@ -37,6 +37,8 @@ void gpu_selection_done(struct gpu_selection *s);
 /* Adds the commands that reset GPUs: `words` names them for divvy, `ids` for nvidia-smi -i. */
 void finding_next_reset(const struct facts *f, struct finding *x, const char *words,
                         const char *ids);
+/* Adds a reboot that lets the running jobs finish first. */
+void finding_next_reboot(const struct facts *f, struct finding *x);
 
 /* Selects the singular or the plural. */
 #define ONE_OR_MORE(count, one, more) ((count) == 1 ? (one) : (more))

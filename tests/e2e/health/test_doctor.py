@@ -76,6 +76,24 @@ def test_half_of_an_upgrade_is_found(box, machine):
     assert doctor(box) == {}
 
 
+@pytest.mark.slow
+def test_the_advised_reboot_waits_for_the_running_jobs(box, divvy):
+    job = divvy.submit("--gpus", "1", "-o", "/dev/null", "--", "sleep", "600")
+    divvy.wait_state(job, "running")
+    box.machine.sim("install", "560.35.03")
+    shown = [line.strip() for line in divvy.run("doctor", check=False).stdout.splitlines()]
+    steps = [line.split()[-1] for line in shown if " maintenance " in line or line in ("reboot", "sudo reboot")]
+    assert steps == ["begin", "reboot", "end"], shown
+    divvy.run("maintenance", "begin", "--no-wait")
+    assert divvy.show(job)["state"] == "running"
+    divvy.run("cancel", job)
+    harness.until(lambda: divvy.json("maintenance", "status")["phase"] == "away", "the GPUs are released")
+    divvy.stop()
+    box.machine.sim("reboot")
+    divvy.start().run("maintenance", "end")
+    assert divvy.wait(divvy.submit("--gpus", "1", "-o", "/dev/null", "--", "true"))["state"] == "completed"
+
+
 def test_lines_fit_and_commands_stand_alone(box, machine):
     machine.sim("install", "560.35.03")
     shown = box.divvy.run("doctor", check=False).stdout.splitlines()

@@ -150,6 +150,7 @@ def test_a_job_that_is_no_longer_allowed_waits_aside_and_resumes(box, options, b
     assert site.reload(after) == (0, 1)
     site.expect_refused(job, words)
     assert [w for w in divvy.json("status")["warnings"] if w["code"] == "not_allowed" and words in w["text"]]
+    assert "does not allow 1 waiting job" in " ".join(divvy.run("doctor", check=False).stdout.split())
     passing = site.submit(*GPU, "--time", "3h", user=BEN)  # it would delay a reservation
     divvy.wait_state(passing, "running")
     site.end(busy)
