@@ -115,6 +115,7 @@ static void test_display_width(void **state)
     (void)state;
     assert_int_equal(text_display_width("abc"), 3);
     assert_int_equal(text_display_width("日本"), 4);
+    assert_int_equal(text_display_width("✅⚡best⭐"), 10);
     assert_int_equal(text_display_width("e\xcc\x81"), 1);
     assert_int_equal(text_display_width(""), 0);
     AUTO(text) struct text t = TEXT_INIT;
