@@ -62,6 +62,7 @@ def pass_a_request(record: Record) -> None:
 
 def preempt_twice(record: Record) -> None:
     record.jobs["spot"].runs.insert(1, run(11.2, 11.8, "saved", sigterm=11.5))
+    record.jobs["urgent"].runs[0].start += oracle.LAUNCH_SECONDS
 
 
 def spend(record: Record, since: float, field: str, per_second: float) -> None:

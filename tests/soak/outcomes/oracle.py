@@ -13,6 +13,7 @@ from .record import PATIENCE_SAMPLES, Job, Record, Run, Service, Window, Work
 CPU_AT_REST, CPU_AT_WORK = 0.05, 0.3  # of one CPU
 LOG_LINES_AT_REST = 5
 SIGNAL_SECONDS = 1  # from the decision to stop a program until it notes that; a waiting job may start or leave meanwhile
+LAUNCH_SECONDS = 1  # from the start of a job until its program notes that; the victim may be stopped for another meanwhile
 STOP_WORDS = "(?:stopped|killed|terminated|preempted)"
 STOP_OR_WARNING = re.compile(r"being stopped|was killed|will be (?:killed|terminated)|warning for this job|has been idle"
                              r"|again on a whole GPU")
@@ -186,6 +187,7 @@ def every_stop_serves_a_start(record: Record) -> Iterator[Finding]:
         if why != "somebody" or _first_try_failed(record, victim, run, waiting):
             continue
         again = min((later.stopped for later in victim.runs if later.start > run.start), default=inf)
+        again += LAUNCH_SECONDS
         limit = min(again, record.deadline(run.end))
         if any(isinstance(work, Job) and not work.runs and work.cancelled < limit for work in waiting):
             continue  # its owner withdrew it
