@@ -92,6 +92,15 @@ def test_cancel_asks_first_and_enter_means_no(divvy, web, page):
     assert page.texts("main button") == []
 
 
+def test_a_paused_job_is_called_paused(divvy, web, page):
+    job = running(divvy, "--name", "train", "--gpus", "1", "--time", "2h", *PROBE)
+    page.go(f"#/job/{job}")
+    page.wait_text(".badge", "Running")
+    assert re.search(r"(1 h 5\d min|2 h.*) left", page.wait_text("main", "Can run until"))
+    divvy.run("pause", job)
+    page.wait_text(".badge", "Paused")
+
+
 def test_actions_apply_to_one_task_or_to_the_whole_array(divvy, web, page):
     first = divvy.submit("--array", "0-2", "--begin", "now+1hour", "--", "true")
 

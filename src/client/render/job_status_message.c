@@ -93,6 +93,11 @@ void job_format_end(struct text *t, const struct job_view *v)
     }
 }
 
+bool job_is_shown_paused(const struct job_view *v)
+{
+    return json_is_true(json_object_get(v->json, "paused"));
+}
+
 bool job_format_share_usage(struct text *t, const struct job_view *v)
 {
     if (!v->sharing || !v->place.count || v->share_used_bytes == SHARE_USED_UNKNOWN)
@@ -119,7 +124,8 @@ void job_format_status(struct text *t, const struct job_view *v)
         return;
     }
     add_id(t, v);
-    text_add(t, doing[v->state]);
+    bool says_paused = v->wording == WORDING_STANDARD && job_is_shown_paused(v);
+    text_add(t, says_paused ? "is paused" : doing[v->state]);
     if (v->nodes && !job_state_ended(v->state))
         text_addf(t, " on %s", v->nodes);
     if (v->place.count && !job_state_ended(v->state)) {

@@ -39,4 +39,7 @@ void job_format_no_gpu_hint(struct text *t, uint64_t id);
 /* True if the job requests neither a GPU nor CPUs. Its command cannot show what it needs. */
 bool job_may_have_forgotten_gpu(const struct job_attrs *job);
 
+/* True for a running job that `divvy pause` or SIGSTOP through divvyd has stopped. */
+bool job_is_shown_paused(const struct job_view *v);
+
 #endif

@@ -27,11 +27,6 @@ static const char *state_word(const struct job_view *v)
     return v->state == JOB_PENDING ? "waiting" : job_state_name(v->state);
 }
 
-static bool is_paused(const struct job_view *v)
-{
-    return json_is_true(json_object_get(v->json, "paused"));
-}
-
 static enum colour state_colour(enum job_state s)
 {
     if (s == JOB_RUNNING || s == JOB_COMPLETED)
@@ -210,7 +205,7 @@ void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t no
     add_brief_request(&asks, &v->request);
     job_view_add_node_count(&asks, v);
     table_cell(t, asks.buf);
-    bool says_paused = q->screen.tty && is_paused(v); /* scripts look for the state */
+    bool says_paused = q->screen.tty && job_is_shown_paused(v); /* scripts look for the state */
     table_cell(t, says_paused ? "paused" : state_word(v));
     table_set_colour(t, says_paused ? COLOUR_WAIT : state_colour(v->state));
     table_cell(t, since.buf);
@@ -675,7 +670,7 @@ void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen
     text_add(ret, s->tty ? id_prefix("#") : "#");
     job_view_add_id(ret, v);
     text_addf(ret, " %s  ", name);
-    if (is_paused(v))
+    if (job_is_shown_paused(v))
         screen_add(s, ret, COLOUR_WAIT, "paused");
     else
         screen_add(s, ret, state_colour(v->state), state_word(v));

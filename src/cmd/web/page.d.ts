@@ -102,6 +102,7 @@ interface Job {
   expected_start_wall_us?: Maybe<number>;
   expected_place?: Maybe<string>;
   hold?: Maybe<'user' | 'operator'>;
+  paused?: boolean;
   runs_again?: boolean;
   array?: Maybe<{ id: number; index?: number; tasks?: number; indices?: Maybe<string> }>;
   exit?: Maybe<{ gpu_mem_peak_bytes?: Maybe<number>; gpu_load_percent?: Maybe<number>; cpu_us?: Maybe<number> }>;

@@ -65,12 +65,14 @@ static void add_gpu(struct reason *r, const struct inventory_gpu *c, const struc
                     bool kept, int64_t start_us, struct now now)
 {
     uint32_t count;
-    if (c->share_count && inventory_gpu_closed(c) == GPU_OPEN && sharing_can_serve(c, asks)) {
-        share_rejection_add_totals(r, c, asks);
-        start_us = 0; /* after these totals, the sentence is about the last share to end */
-    }
     const struct holder *last = last_holder(c, &count), *awaited = last_holder_by(c, start_us);
     const struct holder *h = awaited ? awaited : last;
+    bool has_totals =
+        c->share_count && inventory_gpu_closed(c) == GPU_OPEN && sharing_can_serve(c, asks);
+    /* A holder that follows the totals is called the last to end, so any other precedes them. */
+    bool is_last = h == last;
+    if (has_totals && is_last)
+        share_rejection_add_totals(r, c, asks);
     struct reason_clause clause = { .code = kept ? REASON_GPU_RESERVED_FOR_IT : REASON_GPU_FREE,
                                     .gpu = c->gpu.ordinal };
     if (h) {
@@ -83,6 +85,8 @@ static void add_gpu(struct reason *r, const struct inventory_gpu *c, const struc
     bool only_outside = !h && outside_leaves_too_little(c, asks);
     if (!only_outside)
         reason_add(r, &clause);
+    if (has_totals && !is_last)
+        share_rejection_add_totals(r, c, asks);
     if (inventory_excess_bytes(c) && (only_outside || sharing_can_serve(c, asks)))
         reason_add(r, &(struct reason_clause){ .code = REASON_GPU_OVERUSED,
                                                .gpu = c->gpu.ordinal,

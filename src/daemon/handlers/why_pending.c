@@ -289,10 +289,12 @@ static void why_before(struct daemon *d, const struct job *j, struct now now, st
         return;
     if (j->retry_delayed && !j->hold) /* the summary says it */
         return;
-    if (last.count)
+    if (last.count) {
         why_add_reason(v, "last try", &last, now);
-    else if (!text_starts(j->reason, "preempted for ")) /* an old record has only this text */
+        v->terms[v->term_count - 1].redundant = code == REASON_HELD_OWNER; /* the hold's cause */
+    } else if (!text_starts(j->reason, "preempted for ")) { /* an old record has only this text */
         why_view_add(v, "last try", "%s", j->reason);
+    }
 }
 
 static void add_array_facts(const struct daemon *d, json_t **facts)

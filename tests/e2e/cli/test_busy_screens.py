@@ -2,7 +2,12 @@
 
 import re
 
+import pytest
+
 import harness
+
+OTHER = 61001
+SLEEP = ("--", "sleep", "600")
 
 
 def start(box: harness.Box, gpus: str, *options: str) -> harness.Divvy:
@@ -47,6 +52,32 @@ def test_why_answers_in_three_lines_and_names_the_job_whose_end_allows_the_start
     assert order.split()[0] == "order"
     assert not re.search(r"QOS|pid \d", "\n".join(rest)), rest
     assert re.search(r"class +normal, tier 0", divvy.run("why", job).stdout), "a pipe has all rows"
+
+
+def test_on_a_shared_gpu_why_names_the_share_whose_end_allows_the_start(box):
+    divvy = start(box, "rtx4090")
+    divvy.run("mode", "gpu0", "shared")
+    short, long = (submit(divvy, "--gpu-mem", "10G", "--time", limit) for limit in ("1h", "4h"))
+    divvy.wait_state(short, "running")
+    divvy.wait_state(long, "running")
+    job = submit(divvy, "--gpu-mem", "10G", "--time", "1h")
+    summary, start_row, *_ = harness.on_terminal([divvy.client, "why", job], divvy.env, columns=200).splitlines()
+    until = re.search(rf"in use until .*(\d\d:\d\d) \(#{short} .*20.0 GiB of", summary)
+    assert until and f"{until[1]} on gpu0" in start_row, (summary, start_row)
+
+
+@pytest.mark.slow
+@pytest.mark.root
+def test_top_counts_down_to_the_stop_of_a_job_that_has_passed_a_reservation(box):
+    divvy = start(box, "rtx4090:2")
+    divvy.run("mode", "all", "whole")
+    divvy.wait_state(divvy.submit("--gpus", "1", "--time", "3h", "-o", "/dev/null", *SLEEP, user=OTHER), "running")
+    divvy.submit("--gpus", "2", "--time", "2h", "-o", "/dev/null", *SLEEP, user=OTHER)
+    divvy.run("book", "--gpus", "1", "--time", "1h")
+    divvy.wait_state(submit(divvy, "--gpus", "1", "--name", "booked"), "running")
+    top = divvy.run("top", "--once", env={"LC_ALL": "C.UTF-8", "COLUMNS": "150"}).stdout
+    lines = [line for line in top.splitlines() if "booked" in line and ("4090" in line or "running" in line)]
+    assert len(lines) == 2 and all(re.search(r"\b(1h00m|5\dm)\b", line) for line in lines), top
 
 
 def test_a_terminal_explains_memory_limits_and_the_qos_and_a_pipe_keeps_its_words(box):

@@ -50,7 +50,7 @@ static int verb_list(struct session *s, int argc, char **argv)
     if (json_array_size(copies))
         backup_view_list(copies, &s->screen, &t);
     else
-        subcommand_note("there is no backup yet; 'divvy backup create' makes one");
+        subcommand_note("the backup directory has no copy yet; 'divvy backup create' makes one");
     return subcommand_print(&t);
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/map.h"
 #include "client/render/job_name.h"
+#include "client/render/job_status_message.h"
 #include "client/render/queue_view.h"
 #include "client/rpc/reason_format.h"
 #include "cmd/top/model/short_text.h"
@@ -18,6 +19,7 @@
 struct draft {
     struct row row;
     struct text cells[COLUMNS];
+    bool paused;
 };
 
 struct builder {
@@ -73,6 +75,7 @@ void row_add_title(struct text *t, const struct row *row)
 static void draft_init(struct draft *d, enum item_kind kind, uint64_t id)
 {
     d->row = (struct row){ .item = { kind, id }, .jobs = 1, .load_percent = -1, .used_bytes = -1 };
+    d->paused = false;
     for (size_t i = 0; i < COLUMNS; i++)
         d->cells[i] = (struct text)TEXT_INIT;
 }
@@ -130,7 +133,7 @@ static void add_idleness(const struct builder *b, struct draft *d, const struct 
     short_separate(where, "; ");
     if (u->idle < u->tiles) {
         text_addf(where, "%" PRId64 " of %" PRId64 " ", u->idle, u->tiles);
-    } else {
+    } else if (!d->paused) {
         text_clear(&d->cells[COLUMN_STATE]);
         text_add(&d->cells[COLUMN_STATE], "idle");
     }
@@ -142,7 +145,7 @@ static void add_idleness(const struct builder *b, struct draft *d, const struct 
     }
 }
 
-/* Takes load, memory and idleness from the map. */
+/* Takes load, memory and idleness from the map, and an end that precedes the time limit. */
 static void add_usage(const struct builder *b, struct draft *d)
 {
     struct text *load = &d->cells[COLUMN_LOAD];
@@ -152,6 +155,9 @@ static void add_usage(const struct builder *b, struct draft *d)
         if (!item_same(tile->item, d->row.item))
             continue;
         usage_add(&u, tile);
+        if (tile->until_wall_us &&
+            (!d->row.until_wall_us || tile->until_wall_us < d->row.until_wall_us))
+            d->row.until_wall_us = tile->until_wall_us;
         short_separate(load, "/");
         if (tile->load_percent >= 0)
             text_addf(load, "%" PRId64, tile->load_percent);
@@ -220,7 +226,7 @@ static const char *state_word(const struct job_view *v)
 {
     if (v->state == JOB_PENDING)
         return v->hold == JOB_HOLD_NONE ? "waiting" : "held";
-    return json_is_true(json_object_get(v->json, "paused")) ? "paused" : job_state_name(v->state);
+    return job_is_shown_paused(v) ? "paused" : job_state_name(v->state);
 }
 
 static void add_job(const struct builder *b, const struct job_view *v)
@@ -234,6 +240,7 @@ static void add_job(const struct builder *b, const struct job_view *v)
     d.row.jobs = v->array_tasks ? v->array_tasks : 1;
     d.row.waiting = v->state == JOB_PENDING;
     d.row.held = v->hold != JOB_HOLD_NONE;
+    d.paused = job_is_shown_paused(v);
     d.row.mine = v->uid == b->state->uid;
     d.row.replica = v->service[0];
     d.row.start_wall_us = d.row.waiting ? v->expected_start_wall_us : v->start_wall_us;

@@ -9,13 +9,21 @@ import { join, t } from './words.js';
 const FAILED = ['failed', 'timeout', 'oom', 'lost'];
 
 /** @param {Job} job */
-export function stateBadge({ state, hold }) {
+export function stateBadge({ state, hold, paused }) {
+  if (paused) return badge(t('state.paused'), 'idle');
   const tone = FAILED.includes(state) ? 'fault' : { running: 'used', completed: 'free' }[state];
   return badge(t(`state.${state === 'pending' && hold ? 'held' : state}`), tone);
 }
 
-/** @param {Job} job */
-export const endOfLimit = (job) => (job.start_wall_us && job.limit_us ? job.start_wall_us + job.limit_us : null);
+/**
+ * The end of the time limit, or the earlier time from which the job can be stopped for a reservation.
+ * @type {(job: Job, cells: Cell[]) => number | null} with the cells of that job
+ */
+export function endOfJob(job, cells) {
+  const limit = job.start_wall_us && job.limit_us ? job.start_wall_us + job.limit_us : Infinity;
+  const end = Math.min(limit, ...cells.map((cell) => cell.hold?.until_wall_us || Infinity));
+  return end < Infinity ? end : null;
+}
 
 /** @param {Job} job */
 export const fullName = ({ name, params = {}, arguments: args }) =>
@@ -48,14 +56,15 @@ export function activeJobs(label, jobs, inventory, withUser = false) {
   const cells = allCells(inventory);
   const rows = jobs.map((job) => {
     const pending = job.state === 'pending';
-    const at = time(pending ? job.expected_start_wall_us : endOfLimit(job));
+    const own = cells.filter((cell) => cell.hold?.job === job.id);
+    const at = time(pending ? job.expected_start_wall_us : endOfJob(job, own));
     return [
       title(job),
       ...(withUser ? [userLink(job.user)] : []),
       stateBadge(job),
       request(job),
       at && t(pending ? 'starts.by' : 'until', { time: at }),
-      activity(cells.filter((cell) => cell.hold?.job === job.id)),
+      activity(own),
       h('span.muted', pending ? shortReason(job) : placement(job)),
     ];
   });

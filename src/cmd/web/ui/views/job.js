@@ -5,7 +5,7 @@ import { duration, gpusOf, jobLabel, now, percent, request, size, taskLabel, tim
 import { allCells, idleTime } from '../gpu_cells.js';
 import { actionButtons } from '../job_actions.js';
 import { followLog } from '../job_log.js';
-import { endOfLimit, fullName, stateBadge } from '../job_table.js';
+import { endOfJob, fullName, stateBadge } from '../job_table.js';
 import { loadChart } from '../load_charts.js';
 import { reasons } from '../reasons.js';
 import { answer, chosen, command, facts, jobLink, table, tabs, userLink, withJobLinks } from '../widgets.js';
@@ -122,7 +122,7 @@ async function startedParts(job) {
   ]);
   const cells = inventory ? allCells(inventory).filter((cell) => cell.hold?.job === job.id) : [];
   const ran = job.start_wall_us && duration(((!active && job.end_wall_us) || now()) - job.start_wall_us);
-  const end = endOfLimit(job);
+  const end = endOfJob(job, cells);
   const { gpu_load_percent: mean, gpu_mem_peak_bytes: peak } = job.exit ?? {};
   const why = reasonList(reasons(job));
   return {
