@@ -11,9 +11,12 @@ import threading
 import time
 
 import harness
+import real_nvml
 from kill_world import World, comm
 
 KILLED = ("divvyd", "divvyd-watch", "divvyd-act", "divvy-launcher", "divvy-supervise")
+if real_nvml.DIRECTORY:  # killed during a MIG mode change, it leaves the GPU without a driver; see standin/pci.h
+    KILLED = tuple(name for name in KILLED if name != "divvyd-act")
 REQUESTS: "tuple[list[str], ...]" = (["--slice", "1g.10gb"], ["--slice", "2g.20gb"], ["--slice", "3g.40gb"],
             ["--slice", "7g.80gb"], ["--gpus", "1"], ["--gpus", "2"], ["--gpu-mem", "18G"],
             ["--slice", "1g.10gb:2"], [])

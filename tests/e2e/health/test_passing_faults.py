@@ -8,6 +8,7 @@ import sys
 import pytest
 
 import harness
+import real_nvml
 from harness import until
 from host import has, require
 from prometheus_text import scrape
@@ -55,7 +56,8 @@ def test_the_next_job_waits_until_the_memory_is_free(box, gpus, asks):
     job = leak_during_a_job(box, 20000, *asks)
     assert divvy.show(job)["state"] == "pending"
     assert health(divvy)["state"] != "ok"
-    if "--slice" in asks or (os.geteuid() == 0 and has("initial PID namespace")):  # every process is listed
+    lists_processes = not real_nvml.DIRECTORY  # the stand-in lists none on an RTX 4090
+    if "--slice" in asks or (lists_processes and os.geteuid() == 0 and has("initial PID namespace")):
         assert [labels["cause"] for labels, _ in scrape(divvy)["divvy_health_problem"]] == ["memory"]
     box.machine.sim("fault", "gpu0", "none")
     assert divvy.wait(job)["state"] == "completed"

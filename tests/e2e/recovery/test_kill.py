@@ -64,8 +64,9 @@ def tellings(request):
               if getattr(item, "originalname", "") == "test_killed_anywhere"]
     with concurrent.futures.ThreadPoolExecutor(WORKERS) as pool:
         peace = {story: pool.submit(in_peace, story) for story in chosen}
+        possible = [story for story in chosen if not isinstance(peace[story].exception(), pytest.skip.Exception)]
         kills = {story: [(point, n) for point, count in peace[story].result().items()
-                         for n in passes_to_kill(story, point, count)] for story in chosen}
+                         for n in passes_to_kill(story, point, count)] for story in possible}
         yield {story: {kill: pool.submit(tell, story, kill) for kill in its_kills}
                for story, its_kills in (sample(kills) if SAMPLE else kills).items()}
 
@@ -97,6 +98,7 @@ def kill_points_are_built():
 @pytest.mark.parametrize("story", STORIES)
 @pytest.mark.slow
 def test_killed_anywhere(story, tellings, died):
+    in_peace(story)  # skips if this host or library cannot run the story
     failures, points_of_it = killed_everywhere(story, tellings[story])
     died |= points_of_it
     if failures and all(re.match(r".*? killed at \S+ not within ", failure) for failure in failures):
