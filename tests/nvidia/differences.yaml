@@ -7,6 +7,7 @@
 #   argument          the first argument after the handle
 #   role              the start of the caller's role, such as user or job
 #   drivers           the branches that have the difference
+#   rare              only some seeds find it; it applies when several seeds run, and need not occur
 
 - reason: The firmware answers these through unpublished requests, which the stand-in refuses.
   handle: gpu\d
@@ -82,6 +83,30 @@
   real: SUCCESS
   simulated: SUCCESS
   functions: [nvmlGpuInstanceGetComputeInstanceProfileInfo, nvmlGpuInstanceGetComputeInstanceProfileInfoV]
+
+- reason: The attributes of that 3c have the same SMs.
+  rare: true
+  handle: gpu0/mig\d+
+  real: SUCCESS
+  simulated: SUCCESS
+  functions: [nvmlDeviceGetAttributes_v2]
+
+- reason: >-
+    After another process has replaced a GPU instance, a session keeps its old record (session_cache.h). The simulator
+    does not reproduce exactly which compute profiles NVML then accepts.
+  rare: true
+  role: reader
+  simulated: NOT_SUPPORTED
+  functions:
+  - nvmlGpuInstanceGetComputeInstancePossiblePlacements
+  - nvmlGpuInstanceGetComputeInstanceRemainingCapacity
+  - nvmlGpuInstanceGetComputeInstances
+
+- reason: With such a record, both refuse a compute profile that does not fit, but with different errors.
+  rare: true
+  real: NOT_SUPPORTED
+  simulated: INSUFFICIENT_RESOURCES
+  functions: [nvmlGpuInstanceCreateComputeInstance]
 
 - reason: A call that is both invalid and forbidden fails either way. The simulator checks the permission first.
   argument: 77

@@ -189,6 +189,7 @@ def listed_here():
     """Each function of each entry that applies to this driver."""
     branch = real_nvidia.branch()
     entries = (entry for entry in LISTED if branch in entry.get("drivers", [branch]))
+    entries = (entry for entry in entries if len(SEEDS) > 1 or not entry.get("rare"))
     return [(entry, function) for entry in entries for function in entry["functions"]]
 
 
@@ -216,6 +217,6 @@ def test_every_listed_difference_exists(differences):
     gone = [
         f"{function}: {entry['reason']}"
         for entry, function in listed_here()
-        if not any(explains(entry, function, call) for call in differences)
+        if not entry.get("rare") and not any(explains(entry, function, call) for call in differences)
     ]
     assert not gone, "\n" + "\n".join(gone)
