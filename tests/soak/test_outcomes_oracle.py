@@ -186,6 +186,14 @@ def test_a_short_maintenance_of_another_gpu_excuses_nothing(record):
     assert "late: waits beside an idle GPU gpu0" in problems(record)
 
 
+@pytest.mark.parametrize("booking_ends, limit, allowed", [(10, None, True), (15, None, False), (10, 3600, False)])
+def test_maintenance_stops_only_a_job_without_a_limit_whose_booking_is_over(record, booking_ends, limit, allowed):
+    del record.jobs["urgent"]
+    change(record.jobs["spot"], limit=limit)
+    record.windows += [Window("booking", 0, booking_ends, 0, "anna"), Window("maintenance", 9, 19, 0)]
+    assert ("stopped for nobody" not in problems(record)) == allowed
+
+
 def test_a_service_may_take_a_while_to_return(record):
     crash(record, returns=47)
     assert problems(record) == ""

@@ -36,7 +36,7 @@ def eligible(record: Record, job: Job) -> float:
 
 
 def maintenances(record: Record, run: Run) -> list[Window]:
-    """Those that a replica has to make way for."""
+    """Those of its GPUs while it ran."""
     return [window for window in record.during("maintenance")
             if window.gpu in run.gpus and window.begin < run.end and run.start < window.end]
 
@@ -96,6 +96,13 @@ def reached_own_limit(record: Record, job: Job, run: Run) -> bool:
     return run.start + job.limit <= record.deadline(run.stopped)
 
 
+def outlasted_its_booking(record: Record, job: Job, run: Run) -> bool:
+    """A job without --time that starts in its owner's booking is safe from maintenance only until that ends."""
+    return job.limit is None and any(
+        window.name == job.user and window.gpu in run.gpus and window.covers(run.start)
+        and window.end <= run.stopped + SIGNAL_SECONDS for window in record.during("booking"))
+
+
 def fell_asleep(service: Service, run: Run) -> bool:
     uses = [request.sent for request in service.requests if request.ended <= run.stopped and request.answered]
     return run.stopped >= max([run.start, *uses]) + service.sleep_after
@@ -119,6 +126,8 @@ def cause(record: Record, work: Work, run: Run) -> str:
         return "time"
     elif 0 < work.mem_mib < work.ram_mib:
         return "mem"
+    elif outlasted_its_booking(record, work, run) and any(window.covers(time) for window in maintenances(record, run)):
+        return "maintenance"
     return "somebody" if claimants(record, work, time) else ""
 
 
@@ -165,7 +174,7 @@ def _may_stay_unfinished(record: Record, job: Job, last: Run) -> bool:
     """A stop for nobody is a finding of its own."""
     if last.stopped == inf:
         return job.cancelled < inf
-    return cause(record, job, last) != "somebody" or job.runs_once
+    return cause(record, job, last) not in ("somebody", "maintenance") or job.runs_once
 
 
 # ---- 2 ----
