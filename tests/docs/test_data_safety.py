@@ -61,6 +61,7 @@ CLAIMS = {
         "It is held, and that dependency becomes": ["test_the_dependents_of_a_lost_job_are_held_and_no_gpu_is_blamed"],
         "The job is unknown": [RESTORE_REVERTS],
         "Its running tasks continue as individual jobs": [RESTORE_KEEPS],
+        "The job keeps the new limit": [RESTORE_KEEPS],
         "The running job keeps that memory": ["test_a_resized_share_keeps_its_size"],
         "The service stays as it is now": [RESTORE_SERVICES],
         "The service is defined again, but stopped": [RESTORE_SERVICES],
