@@ -148,7 +148,7 @@ def test_a_job_waits_for_a_project_that_is_away(divvy, project):
     job = project.hold("--", "sh", "train.sh")
     away = project.path.rename(project.path.with_name("away"))
     divvy.run("release", job)
-    until(lambda: "snapshot" in divvy.run("why", job).stdout, "the start has failed")
+    until(lambda: "frozen copy" in divvy.run("why", job).stdout, "the start has failed")
     away.rename(project.path)
     assert project.finish(job) == "submitted\n"
 

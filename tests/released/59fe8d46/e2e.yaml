@@ -53,6 +53,7 @@
   cause: Messages call the copy that --freeze makes a frozen copy, and say whether a shared GPU's memory limits are soft or hard.
   replace:
     - [test_freeze, '"snapshot is damaged or missing"', '"frozen copy is damaged or missing"']
+    - [test_freeze, '"snapshot" in divvy.run("why"', '"frozen copy" in divvy.run("why"']
     - [test_shared_gpus, 'also use (shared, cooperative)"', 'also use (shared, soft memory limits)"']
 
 - class: wording
