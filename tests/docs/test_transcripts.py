@@ -191,3 +191,8 @@ def test_every_scene_is_used() -> None:
     ("", False)])
 def test_only_masked_and_omitted_text_may_differ(printed: str, same: bool) -> None:
     assert matches("1 running 3s gpu0/2g.20gb@4 until 10:04\n…\nlast\n", printed) == same
+
+
+@pytest.mark.parametrize("uuid", ["ccd76da1-950d-44cf-aeaa-0c53623439a4", "GPU-1234567d-1d2d-44cf-aeaa-0c53623439a4"])
+def test_a_uuid_is_masked_whatever_its_digits(uuid: str) -> None:
+    assert matches("e5695d96-a7c8-4cc9-b2db-840b16156d6a L40S-12Q\n", f"{uuid} L40S-12Q\n")

@@ -4,10 +4,10 @@ import re
 
 MASKS = {
     r"\S*…": " … ",  # a table cuts its last column in the middle of a word
+    r"\b(MIG-|GPU-)?[-0-9a-f]{36}": "UUID",  # before durations, because a group such as 950d looks like one
     r"\b((Mon|Tue|Wed|Thu|Fri|Sat|Sun) (\d+ \w+ \d{4} )?)?\d\d:\d\d\b": "TIME",
     r"\b(\d+[dhms])+\b": "DURATION",
     r"(\bpid\s+|^port +|127\.0\.0\.1:|anna \()\d+": r"\1ID",
-    r"\b(MIG-|GPU-)?[-0-9a-f]{36}": "UUID",
     r"^divvyd +\S+,": "divvyd VERSION,",
     r"^isolation .*(\n +.*)*": "isolation OF-THE-HOST",
     r"^(chat\.\d .*@)\d +\d+": r"\1 ID",  # replicas start in any order
