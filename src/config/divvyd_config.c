@@ -529,7 +529,7 @@ static const struct field config_fields[] = {
     { "usage_retention", read_retention, AT(usage_retention_us) },
     { "half_life", field_duration, AT(half_life_us) },
     { "first_job_id", field_u32, AT(first_job_id), .min = 1, .max = CONFIG_FIRST_JOB_ID_MAX },
-    { "reservations", field_u32, AT(reservations), .max = CONFIG_RESERVATIONS_MAX },
+    { "reservations", field_u32, AT(reservations), .min = 1, .max = CONFIG_RESERVATIONS_MAX },
     { "restore_time", field_duration, AT(restore_time_us) },
     { "maintenance", field_map, AT(maintenance), .sub = maintenance_fields },
     { "health", field_map, AT(health), .sub = health_fields },
@@ -553,10 +553,6 @@ static int check_times(const struct yaml_node *root, const struct divvyd_config 
                               "default_time is longer than max_time");
     if (c->half_life_us <= 0)
         return yaml_node_fail(yaml_node_get(root, "half_life"), e, "half_life must be above 0");
-    if (!c->reservations)
-        return yaml_node_fail(
-            yaml_node_get(root, "reservations"), e,
-            "reservations must be 1 or more: with none, large jobs could wait forever");
     if (c->prolog_time_us <= 0 || c->prolog_time_us > CLOCK_DAY)
         return yaml_node_fail(yaml_node_get(root, "prolog_time"), e,
                               "prolog_time must be above 0 and at most 1d");

@@ -103,4 +103,4 @@ def test_the_first_in_line_stays_before_later_ones(box):
 def test_none_at_all_is_refused(box, machine):
     box.divvy.configure("reservations: 0\n")
     done = harness.run(harness.PROGRAMS / "divvyd", env={**box.divvy.env}, check=False)
-    assert done.returncode != 0 and "reservations must be 1 or more" in done.stderr
+    assert done.returncode != 0 and "1 to 64" in done.stderr

@@ -57,6 +57,11 @@
     - [test_shared_gpus, 'also use (shared, cooperative)"', 'also use (shared, soft memory limits)"']
 
 - class: wording
+  cause: The error for a wrong number of reservations gives the range that is accepted.
+  replace:
+    - [test_reservations, '"reservations must be 1 or more"', '"1 to 64"']
+
+- class: wording
   cause: A corrected command gets the warnings of a submission.
   replace:
     - [test_sweep_reruns, '"has no {n}"', '"no argument contains {n}"']
