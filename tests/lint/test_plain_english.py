@@ -17,7 +17,7 @@ HABITS = {
     r"\bone too many\b|\bargument too many\b": "unexpected argument …",
     r"\b(?:behind|stands before) --(?: |$)": "after --",
     r"\bwould do\b": "fits",
-    r"\bgoes? there first\b": "has a reservation there",
+    r"\bgoes? there first\b": "is ahead of it there",
     r"\b(?:who|those that) runs?\b": "running jobs",
     r"\bas wished\b|\ba wish\b": "as in the file",
     r"\btold no\b|\btells no\b": "gave no …",

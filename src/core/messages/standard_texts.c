@@ -168,8 +168,8 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_MORE_GPUS] = "; and {count} more GPUs",
     [REASON_JOB_BEFORE] = "{name=limit?; #{job} goes first|"
                           "{previous=job_before?, #{job}{next=job_before?|" AND_MORE
-                          " have earlier reservations there}|; #{job}{next=job_before?|" AND_MORE
-                          " {count?have earlier reservations|has an earlier reservation} there}}}",
+                          " are ahead of it there}|; #{job}{next=job_before?|" AND_MORE
+                          " {count?are|is} ahead of it there}}}",
     [REASON_JOB_HAS] = "; #{job}{user? ({user})} {previous=jobs?runs|has "
                        "{previous=memory?{used:size}|{used:cpus}}} {until>now?until "
                        "{until:time}|{until?and is about to end|without a time limit}}",
