@@ -3,8 +3,10 @@ import pytest
 
 import shell_sessions
 
+MARKS = {"slow": pytest.mark.slow, "root": pytest.mark.root}  # spelled out, because scripts/check searches for them
 
-@pytest.mark.parametrize("session", [pytest.param(one, id=one.name, marks=[getattr(pytest.mark, mark) for mark in one.marks])
+
+@pytest.mark.parametrize("session", [pytest.param(one, id=one.name, marks=[MARKS[mark] for mark in one.marks])
                                      for one in shell_sessions.read()])
 def test_session(box, session):
     shell_sessions.run(session, box)
