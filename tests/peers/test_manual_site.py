@@ -84,7 +84,7 @@ def test_a_page_fits_the_screen(page, site, name, size):
     [
         ("How long may my job run?", "user/overtime"),
         ("What does --gpu-mem give me?", "user/shared-gpus"),
-        ("Where is my output?", "user/output"),
+        ("Where is my output?", "user/jobs"),
         ("How do I limit a user to two GPUs?", "admin/quotas"),
         ("Who used the GPUs last month?", "admin/usage"),
         ("job pending", "user/why"),

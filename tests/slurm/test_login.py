@@ -23,7 +23,7 @@ echo 'conda() { export CONDA_DEFAULT_ENV=$2; }'
 """
 # The examples of the guides that contain one of these strings are refused with it, as docs/admin/cluster.md says.
 REFUSED = ("--next", "--keep-on-hangup", "--container", "--on-sweep-end")
-GUIDES = ("jobs.md", "output.md", "change-jobs.md", "interactive.md", "job-environment.md", "sweeps.md", "why.md")
+GUIDES = ("jobs.md", "job-environment.md", "sweeps.md", "why.md")
 EXAMPLES = [block for page in GUIDES
             for block in re.findall(r"```sh\n(.*?)```", (harness.SOURCE / "docs/user" / page).read_text(), re.S)
             if "debugpy" not in block]  # it needs an editor
