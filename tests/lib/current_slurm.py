@@ -1,6 +1,6 @@
 """Shell lines, and what Slurm 26.05 prints for each in an empty directory.
 
-tests/slurm/test_current.py runs them on Slurm, and tests/e2e/slurm/test_current_slurm.py on Divvy's commands.
+tests/long/slurm/test_current.py runs them on Slurm, and tests/e2e/slurm/test_current_slurm.py on Divvy's commands.
 """
 
 PRELUDE = r"""

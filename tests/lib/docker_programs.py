@@ -1,7 +1,7 @@
 #!/usr/bin/python3 -IS
 """Stand-ins for `docker` and `dockerd`, by the name of the link. docker_stand_in.py installs them.
 
-They stop as the real ones do in tests/vm/guest-outages. A container is a process in its cgroup, on
+They stop as the real ones do in tests/long/vm/machine/guest-outages. A container is a process in its cgroup, on
 the host's files. The image is named "image", and its entrypoint sets ENTERED=yes.
 """
 

@@ -7,7 +7,7 @@
 
 Commands run in a private mount namespace with overlays on /etc and /var/lib, so useradd and
 divvy setup do their real work and the host does not change. A container also has a PID namespace,
-read-only cgroups and Docker's default capabilities. There is no systemd; tests/vm covers that.
+read-only cgroups and Docker's default capabilities. There is no systemd; tests/long/vm/machine covers that.
 """
 import json
 import re

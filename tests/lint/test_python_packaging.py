@@ -1,4 +1,4 @@
-"""The build backend, on a project of one C file in place of Divvy's. tests/long/pip builds the real one."""
+"""The build backend, on a project of one C file in place of Divvy's. tests/long/install/pip builds the real one."""
 import ast
 import base64
 import hashlib

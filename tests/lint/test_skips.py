@@ -8,7 +8,7 @@ import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COUNT = runpy.run_path(str(ROOT / "scripts/count"))
-LONG_ONLY = ("kubernetes", "slurm", "long", "vm")
+LONG_ONLY = ("slurm", "long")
 
 
 def literal(node):

@@ -11,7 +11,7 @@ from reference_server import Server
 
 PAGE = (harness.SOURCE / "docs/admin/walkthrough.md").read_text()
 COLUMNS = 100
-# tests/vm installs the package, and has systemd.
+# tests/long/vm/machine installs the package, and has systemd.
 STAND_INS = {
     "apt": "",
     "systemctl": '[ "$*" = "enable --now divvyd" ] || exit 3\nsetsid divvyd >>/var/log/divvyd.log 2>&1 &',

@@ -1,13 +1,10 @@
 """A node for each story."""
-import os
 import typing
 
 import pytest
 
 import harness
 from node import Node, require_slurm
-
-collect_ignore = [] if "DIVVY_TEST_TORCH" in os.environ else ["test_torchrun.py"]  # see tests/long/torchrun
 
 
 @pytest.fixture

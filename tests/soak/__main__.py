@@ -1,4 +1,4 @@
-"""python3 -m soak SERVER SECONDS SEED LOG_DIRECTORY - one soak; tests/long/soak calls it."""
+"""python3 -m soak SERVER SECONDS SEED LOG_DIRECTORY - one soak; tests/long/exhaustive/soak calls it."""
 import pathlib
 import shutil
 import signal

@@ -1,4 +1,4 @@
-"""The host-wide device filter. tests/peers has the reference servers, and tests/vm the root cgroup."""
+"""The host-wide device filter. tests/peers has the reference servers, and tests/long/vm/machine the root cgroup."""
 import json
 
 import pytest

@@ -1,6 +1,6 @@
 """Jobs while Docker is down or restarts, and below a home that is closed to root.
 
-tests/vm/guest-outages repeats these with the real Docker and NFS.
+tests/long/vm/machine/guest-outages repeats these with the real Docker and NFS.
 """
 
 import contextlib

@@ -1,4 +1,4 @@
-"""Docker as it is installed, and the containers that a job starts itself. tests/vm/guest-containers has the real Docker."""
+"""Docker as it is installed, and the containers that a job starts itself. tests/long/vm/machine/guest-containers has the real Docker."""
 import errno
 import json
 import os

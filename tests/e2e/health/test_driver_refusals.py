@@ -2,7 +2,7 @@
 
 No job is killed, no healthy GPU is disabled, and a job that cannot start says why. The calls are
 read from the source. Every NVML call is refused under running jobs; the full cycle, with a restart
-and new jobs, runs for a sample drawn with DIVVY_SEED. tests/long/refusals runs it for all calls.
+and new jobs, runs for a sample drawn with DIVVY_SEED. tests/long/exhaustive/full-size runs it for all calls.
 """
 import json
 import os

@@ -1,4 +1,4 @@
-"""divvy advise: its inputs, its output and its refusals. tests/scenarios/test_advise_cases.py has the verdicts."""
+"""divvy advise: its inputs, its output and its refusals. tests/long/exhaustive/test_advise_cases.py has the verdicts."""
 import json
 import random
 import time

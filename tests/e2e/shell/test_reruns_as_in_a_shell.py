@@ -2,7 +2,7 @@
 
 One task of each program in rerun_programs.yaml fails once. Without a request, it does not run again. With
 one, only that task runs again, and Divvy counts the runs and says that the first run's files remain.
-tests/long/shell crosses every program with every kind of rerun; otherwise there is a sample.
+tests/long/exhaustive/full-size crosses every program with every kind of rerun; otherwise there is a sample.
 """
 
 import dataclasses

@@ -1,7 +1,7 @@
 """A job has the exit status, the output and the files that its command has in a shell.
 
 Each program of programs.yaml runs in one of the ways of shell_ways.py, which DIVVY_SEED chooses.
-tests/long/shell runs every program in every way. differences.yaml lists what may differ.
+tests/long/exhaustive/full-size runs every program in every way. differences.yaml lists what may differ.
 """
 import contextlib
 import functools

@@ -1,4 +1,4 @@
-"""What `divvy slurm check` says of limits, weights and priorities. tests/slurm/test_limits.py tries the advice."""
+"""What `divvy slurm check` says of limits, weights and priorities. tests/long/slurm/test_limits.py tries the advice."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The files for a move from Divvy's queue to a cluster. tests/slurm/test_install.py installs them."""
+"""The files for a move from Divvy's queue to a cluster. tests/long/slurm/test_install.py installs them."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""divvyd creates, removes and restores vGPUs. tests/scenarios/test_vgpu_hosts.py has the longer scenarios."""
+"""divvyd creates, removes and restores vGPUs. tests/long/exhaustive/test_vgpu_hosts.py has the longer scenarios."""
 import pytest
 
 import harness

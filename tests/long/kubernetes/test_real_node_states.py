@@ -146,4 +146,4 @@ def test_a_pod_finds_its_images_newer_cuda(box: harness.Box, cluster: Cluster, k
 
 
 def test_pods_get_slices_on_nvidias_library() -> None:
-    nvidias_library.repeat("tests/kubernetes/test_real_node_states.py", "-k", "where_nvidias_stack_was", count=2)
+    nvidias_library.repeat("tests/long/kubernetes/test_real_node_states.py", "-k", "where_nvidias_stack_was", count=2)

@@ -85,7 +85,7 @@ def assert_every_gpu_runs_a_pod(site: Site) -> None:
 
 def test_the_guide_runs_on_nvidias_library() -> None:
     """It is first, so that only one cluster runs at a time."""
-    nvidias_library.repeat("tests/kubernetes/test_site_mixed.py", count=6)
+    nvidias_library.repeat("tests/long/kubernetes/test_site_mixed.py", count=6)
 
 
 def test_the_waiting_pods_start_beside_the_old_pod(site: Site) -> None:

@@ -56,7 +56,7 @@ def await_next_run(runs):
 
 def open_nvitop(machine):
     if not (NVITOP / "nvitop").exists():
-        pytest.skip("could not be downloaded: nvitop: tests/long/scenarios installs it")
+        pytest.skip("could not be downloaded: nvitop: tests/long/programs/nvitop installs it")
     screen, terminal = pty.openpty()
     env = {**machine.env, "PYTHONPATH": str(NVITOP), "TERM": "xterm", "LINES": "60", "COLUMNS": "120"}
     process = subprocess.Popen([sys.executable, "-m", "nvitop"], env=env, stdin=terminal, stdout=terminal, stderr=terminal)

@@ -21,7 +21,7 @@ ROOT = os.environ.get("DIVVY_TEST_ALERTMANAGER")
 RELEASED_S, REBOOT_S = 90, 135  # a reboot of this length would raise DivvyDown
 PENDING_MAX_S = 30
 
-pytestmark = pytest.mark.skipif(not ROOT, reason="Alertmanager is missing; tests/long/alerts installs it")
+pytestmark = pytest.mark.skipif(not ROOT, reason="Alertmanager is missing; tests/long/programs/alerts installs it")
 
 
 @contextlib.contextmanager

@@ -1,4 +1,4 @@
-"""The kernels of `divvy bench`, compiled by NVIDIA's ptxas. tests/long/cuda downloads it."""
+"""The kernels of `divvy bench`, compiled by NVIDIA's ptxas. tests/long/programs/cuda downloads it."""
 import os
 import pathlib
 

@@ -1,6 +1,6 @@
 """JupyterLab and JupyterHub in Chromium, as docs/user/notebooks.md sets them up, on `lab` with the host-wide filter.
 
-tests/long/jupyter installs them in the directory that JUPYTER_PROGRAMS names.
+tests/long/programs/jupyter installs them in the directory that JUPYTER_PROGRAMS names.
 """
 import json
 import os
@@ -32,7 +32,7 @@ json={"port": e["JUPYTERHUB_SERVICE_URL"].split(":")[2].split("/")[0], "job_id":
 @pytest.fixture
 def lab(box):
     if not PROGRAMS.exists():
-        pytest.skip("JupyterLab is missing; tests/long/jupyter installs it")
+        pytest.skip("JupyterLab is missing; tests/long/programs/jupyter installs it")
     mounts = {"/opt/jupyterhub": PROGRAMS / "venv", "/opt/proxy": PROGRAMS / "proxy", "/opt/sudo": PROGRAMS / "sudo"}
     with filtered_lab(box, mounts) as server:
         server.shell("mkdir -p /etc/jupyter/labconfig")

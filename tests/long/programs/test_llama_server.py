@@ -1,4 +1,4 @@
-"""The real llama-server and Ollama, started by their presets, answer their real clients. Run tests/long/llama."""
+"""The real llama-server and Ollama, started by their presets, answer their real clients. Run tests/long/programs/llama."""
 import collections
 import concurrent.futures
 import contextlib
@@ -19,7 +19,7 @@ from services import Service, connect, free_port, request
 SERVER, PYTHON = os.environ.get("LLAMA_SERVER"), os.environ.get("LLAMA_PYTHON")
 CLIENT = [PYTHON, pathlib.Path(__file__).with_name("openai_client.py")]
 CLIENT_ENV = {"KEY": "a-key-0123456789", "PYTHONDONTWRITEBYTECODE": "1"}
-pytestmark = pytest.mark.skipif(not SERVER, reason="llama-server is missing; tests/long/llama installs it")
+pytestmark = pytest.mark.skipif(not SERVER, reason="llama-server is missing; tests/long/programs/llama installs it")
 
 
 def test_across_a_restart_and_a_sleep(box, services):

@@ -1,4 +1,4 @@
-"""The CUDA shim between NVIDIA's libcudart and libcuda, without a GPU. tests/long/cuda downloads them."""
+"""The CUDA shim between NVIDIA's libcudart and libcuda, without a GPU. tests/long/programs/cuda downloads them."""
 import os
 import pathlib
 import re
@@ -26,7 +26,7 @@ int main(void) { int version = 0; cuDriverGetVersion(&version); printf("%d", ver
 
 def find(directory, pattern):
     found = sorted(directory.rglob(pattern))
-    assert found, f"{directory} has no {pattern}; run tests/long/cuda"
+    assert found, f"{directory} has no {pattern}; run tests/long/programs/cuda"
     return found[-1]
 
 

@@ -1,4 +1,4 @@
-"""A frozen job gives the results of the unedited project in a shell. tests/long/freeze runs this file."""
+"""A frozen job gives the results of the unedited project in a shell. tests/long/programs/freeze runs this file."""
 import os
 import shutil
 

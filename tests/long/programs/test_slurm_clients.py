@@ -1,6 +1,6 @@
 """Programs that call Slurm's commands run as they are, on a server that has Divvy and no Slurm.
 
-tests/long/slurm-clients installs them; SLURM_CLIENTS names the folders of their programs, as PATH does.
+tests/long/programs/slurm-clients installs them; SLURM_CLIENTS names the folders of their programs, as PATH does.
 """
 import os
 import pathlib
@@ -31,7 +31,7 @@ def client(box, request):
         places = [place for place in map(pathlib.Path, CLIENTS.split(":"))
                   if list(place.parent.glob(f"lib/python3.*/site-packages/{needs}" if needs else f"bin/{program}"))]
         if not places:
-            pytest.skip(f"{needs or program} is missing; tests/long/slurm-clients installs it")
+            pytest.skip(f"{needs or program} is missing; tests/long/programs/slurm-clients installs it")
         env["PATH"] = f"{harness.PROGRAMS / 'srun'}:{places[0]}:{box.divvy.env['PATH']}"
         if text:
             (box.folder / "client.py").write_text(text)

@@ -1,4 +1,4 @@
-"""The real vLLM, run by an ordinary user on a server with the initial configuration. Run tests/long/vllm."""
+"""The real vLLM, run by an ordinary user on a server with the initial configuration. Run tests/long/programs/vllm."""
 import contextlib
 import http.client
 import json
@@ -17,7 +17,7 @@ from reference_server import Server
 from services import MockServer, connect, free_port, request
 
 PROGRAMS = os.environ.get("VLLM_PROGRAMS")
-pytestmark = pytest.mark.skipif(not PROGRAMS, reason="vLLM is missing; tests/long/vllm installs it")
+pytestmark = pytest.mark.skipif(not PROGRAMS, reason="vLLM is missing; tests/long/programs/vllm installs it")
 
 USER, GIB = "anna", 1 << 30
 MOUNT = "/run/vllm"  # in the server's namespace, because users may be unable to enter the build directory

@@ -1,4 +1,4 @@
-"""Programs of the release beside today's; tests/long/released builds them and runs this.
+"""Programs of the release beside today's; tests/long/released/programs builds them and runs this.
 
 DIVVY_RELEASE names the release, DIVVY_RELEASED its build directory, DIVVY_BUILD today's.
 """
@@ -12,7 +12,7 @@ import harness
 import surface
 
 OLD = pathlib.Path(os.environ["DIVVY_RELEASED"]).resolve() / "src"
-SURFACE = json.loads((pathlib.Path(__file__).parent / os.environ["DIVVY_RELEASE"] / "surface.json").read_text())
+SURFACE = json.loads((harness.SOURCE / "tests/released" / os.environ["DIVVY_RELEASE"] / "surface.json").read_text())
 CONFIG = "mode_hold: 0s\ncards:\n  default: {pool: queue, mode: auto}\n"
 QUIET = "--output", "/dev/null"
 

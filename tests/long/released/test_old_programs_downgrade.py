@@ -1,4 +1,4 @@
-"""An upgrade and the guide's downgrade while work runs, with 0.4.0 or later. It is run as old_programs.py is."""
+"""An upgrade and the guide's downgrade while work runs, with 0.4.0 or later. It is run as test_old_programs.py is."""
 
 import os
 import pathlib

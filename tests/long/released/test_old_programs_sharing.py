@@ -1,4 +1,4 @@
-"""A release's programs with the features of shared GPUs that came after it. See old_programs.py."""
+"""A release's programs with the features of shared GPUs that came after it. See test_old_programs.py."""
 import json
 import os
 import pathlib

@@ -1,4 +1,4 @@
-"""A release's shim and arbiter beside the current ones, as after an upgrade. See old_programs.py."""
+"""A release's shim and arbiter beside the current ones, as after an upgrade. See test_old_programs.py."""
 import os
 import pathlib
 

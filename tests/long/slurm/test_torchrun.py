@@ -1,4 +1,4 @@
-"""The example of "Training on several nodes", with the PyTorch that tests/long/torchrun provides."""
+"""The example of "Training on several nodes", with the PyTorch that tests/long/slurm/torchrun provides."""
 import os
 import re
 import shlex

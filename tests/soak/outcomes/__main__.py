@@ -1,4 +1,4 @@
-"""python3 -m soak.outcomes SECONDS SEED LOG_DIRECTORY [CONFIGURATION...] [SCENE...] - tests/long/soak calls it.
+"""python3 -m soak.outcomes SECONDS SEED LOG_DIRECTORY [CONFIGURATION...] [SCENE...] - tests/long/exhaustive/soak calls it.
 
 Each round plays every scene and a new mix under one configuration. It stops after the first round
 with a problem, and after SECONDS once each configuration has had a round.

@@ -1,6 +1,6 @@
-"""case_inputs.py DIR - generates the inputs of tests/cases, and a mig-parted configuration.
+"""case_inputs.py DIR - generates the inputs of tests/long/exhaustive/inputs/cases, and a mig-parted configuration.
 
-tests/cases has the expected result of each file, under the same name.
+tests/long/exhaustive/inputs/cases has the expected result of each file, under the same name.
 """
 import pathlib
 import sys

@@ -1,4 +1,4 @@
-"""The frameworks that tests/long/frameworks downloads, each with its simulated runtime."""
+"""The frameworks that tests/long/programs/frameworks downloads, each with its simulated runtime."""
 import pytest
 
 import frameworks
@@ -8,7 +8,7 @@ FETCHED = harness.SOURCE / "build/long/frameworks"
 
 
 def installation(name):
-    assert (FETCHED / f"{name}.done").exists(), "run tests/long/frameworks"
+    assert (FETCHED / f"{name}.done").exists(), "run tests/long/programs/frameworks"
     return FETCHED / name
 
 

@@ -8,7 +8,7 @@ from harness import until
 
 OTHER_USER = 23471
 PATIENCE_SECONDS = 600
-PROGRAM = harness.SOURCE / "tests/frameworks/hold_tensors.py"
+PROGRAM = harness.SOURCE / "tests/long/programs/on_frameworks/hold_tensors.py"
 # It fails if its CUDA process has ended before the file `release` exists.
 NEIGHBOR = 'divvy-probe --mem 14G --seconds 3600 & until [ -e "$0" ]; do sleep 0.1; done; kill $!'
 

@@ -35,7 +35,7 @@ def train_and_stop(box, prefix, program, command, way):
     divvy.configure(CONFIG)
     divvy.start()
     until(lambda: divvy.json("status")["cards_queue"] == 1, "the GPU is known")
-    shutil.copy(harness.SOURCE / "tests/frameworks" / program, box.folder / "train.py")
+    shutil.copy(harness.SOURCE / "tests/long/programs/on_frameworks" / program, box.folder / "train.py")
     script.write_text(f"""#!/bin/bash
 unset PYTHONDONTWRITEBYTECODE
 prefix='{prefix}'
