@@ -25,7 +25,8 @@ import abbreviations  # noqa: E402
 import behaviour  # noqa: E402  (needs yaml)
 import surface  # noqa: E402  (needs yaml)
 
-RELEASES = [HERE / name for name in ("64b4e49", "25951cfe", "5fc1ebdd", "baa5cb93", "a5f721b2", "20566477", "59fe8d46")]
+RELEASES = [HERE / name for name in ("64b4e49", "25951cfe", "5fc1ebdd", "baa5cb93", "a5f721b2", "20566477", "59fe8d46",
+                                      "4edab93f9")]
 OLDEST, *BETWEEN, LATEST = RELEASES
 SURFACE = json.loads((RELEASES[0] / "surface.json").read_text())
 RELEASED_API = (RELEASES[0] / "openapi.yaml").read_text()

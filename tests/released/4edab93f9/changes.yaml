@@ -1,0 +1,3 @@
+# Intended differences from this release, with the current values. docs/reference/changes.md explains them.
+inputs: {}
+outputs: {}
