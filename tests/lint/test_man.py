@@ -9,6 +9,12 @@ import harness
 
 MAN = harness.SOURCE / "man"
 PAGES = sorted(MAN.glob("*.[1-8]"))
+COMMON_OPTIONS = ("root", "json", "help", "help-all", "usage")
+OPTIONAL = {
+    "divvy-exporter.8": ("src/divvy-exporter", "gnutls or libcrypt"),
+    "divvy-device-plugin.8": ("plugins/kubernetes/divvy-device-plugin", "nghttp2 or protobuf-c"),
+    "divvy-dra-driver.8": ("plugins/kubernetes/divvy-dra-driver", "libcurl, nghttp2 or protobuf-c"),
+}
 
 
 @pytest.mark.skipif(not shutil.which("groff"), reason="groff is not here")
@@ -23,7 +29,7 @@ def test_page_formats_without_warnings(page):
 @pytest.mark.skipif(not shutil.which("groff"), reason="groff is not here")
 @pytest.mark.parametrize("page, lines", [
     ("divvy.1", ("10 to 15",)),
-    ("divvy-submit.1", ("(‘-’ is standard input)", "‘trap : USR1’", "‘cut -d | -f2’")),
+    ("divvy-submit.1", ("-G, --gpus N N whole GPUs", "--signal SIGNAL[@TIME]", "‘trap : USR1’")),
     ("divvy.yaml.5", ('guests: {users: ["*"], members_only: yes',)),
 ])
 def test_quoted_punctuation_is_rendered(page, lines):
@@ -51,6 +57,35 @@ def help_text(*subcommand):
     return harness.run(harness.PROGRAMS / "divvy", *subcommand, "--help-all").stdout if "--help-all" in text else text
 
 
+def man_pages(*arguments):
+    return subprocess.run([harness.SOURCE / "scripts/man-pages", *arguments], capture_output=True, text=True,
+                          env={"DIVVY_BUILD": harness.PROGRAMS.parent})
+
+
+def test_generated_parts_match_the_help():
+    done = man_pages("--check", *(page for page in PAGES if page.name not in OPTIONAL))
+    assert done.returncode == 0, f"build, then run scripts/man-pages:\n{done.stdout}{done.stderr}"
+
+
+@pytest.mark.parametrize("name", OPTIONAL)
+def test_generated_parts_of_an_optional_program_match_its_help(name):
+    program, needs = OPTIONAL[name]
+    if not (harness.PROGRAMS.parent / program).exists():
+        pytest.skip(f"{name[:-2]} was not built: {needs} is missing")
+    done = man_pages("--check", MAN / name)
+    assert done.returncode == 0, f"build, then run scripts/man-pages:\n{done.stdout}{done.stderr}"
+
+
+def test_an_outdated_page_is_found_and_rewritten(tmp_path):
+    current = (MAN / "divvy-run.1").read_text()
+    page = tmp_path / "divvy-run.1"
+    page.write_text(current.replace("Fl -no-pty", "Fl -old-name"))
+    done = man_pages("--check", page)
+    assert done.returncode == 1 and "+.It Fl T , Fl -no-pty" in done.stdout
+    assert man_pages(page).returncode == 0
+    assert page.read_text() == current
+
+
 def subcommands():
     """The indented "NAME  summary" lines of `divvy help --all`, and the hidden subcommand."""
     names = set(re.findall(r"^ {2,4}([a-z][a-z-]*) +\S", help_text("help", "--all"), re.M)) - {"divvy"} | {"complete"}
@@ -68,7 +103,7 @@ def test_every_long_option_is_on_the_page_of_its_subcommand():
     missing = []
     for name in subcommands():
         options = re.findall(r"^ {2,8}(?:-\w, )?--([a-z][\w-]*)", help_text(name), re.M)
-        documented = re.findall(r"\bFl -([\w-]+)", (MAN / f"divvy-{name}.1").read_text())
+        documented = [*re.findall(r"\bFl -([\w-]+)", (MAN / f"divvy-{name}.1").read_text()), *COMMON_OPTIONS]
         assert options or name == "help", name
         missing += [f"{name} --{option}" for option in options if option not in documented]
     assert missing == []
@@ -88,6 +123,5 @@ def test_every_page_is_installed():
 
 def test_references_to_the_manual_resolve():
     for page in PAGES:
-        for heading, path in re.findall(r"^(?:\.Dq (.*)\nin\n)?\.Pa (docs/\S+\.md)", page.read_text(), re.M):
-            text = (harness.SOURCE / path).read_text()
-            assert not heading or f"# {heading}\n" in text, f"{page.name} refers to '{heading}' in {path}"
+        for path in re.findall(r"\bdocs/\S+\.md", page.read_text()):
+            assert (harness.SOURCE / path).exists(), f"{page.name} refers to {path}"

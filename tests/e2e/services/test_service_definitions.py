@@ -291,12 +291,7 @@ def test_a_shell_script_gets_the_options_of_a_preset_only_if_it_passes_them_on(c
     assert client.start("--preset", "sglang", "--", *script)["job"]["argv"] == script
 
 
-def test_every_option_and_key_is_in_the_manual(client):
-    verbs = re.findall(r"^  ([a-z]+) {2,}[a-z]", client.run("--help").stdout, re.MULTILINE)
-    options = {option for verb in verbs
-               for option in re.findall(r"^ {2,8}(?:-\w, )?--([a-z][\w-]*)", client.run(verb, "--help").stdout, re.MULTILINE)}
-    assert len(verbs) == 13 and "sleep-after" in options
-    assert options - set(re.findall(r"\bFl -([\w-]+)", (harness.SOURCE / "man/divvy-service.1").read_text())) == set()
+def test_every_key_is_in_the_manual(client):
     keys = client.refusal("apply", client.write("zzzzzzzz: 1")).split("valid keys: ")[1].strip().split(", ")
     documented = re.findall(r"\w+", "".join(re.findall(r"^\.(?:It )?Cm .*\n", (harness.SOURCE / "man/divvy-service.5").read_text(),
                                                        re.MULTILINE)))
