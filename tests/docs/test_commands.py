@@ -86,7 +86,6 @@ LINES = {
 }
 # Inline commands with one of these prefixes are not run.
 INLINE = {
-    "divvy run --nodes": "needs a Slurm cluster; tests/long/slurm/test_login.py has one",
     "scripts/check": "runs this test",
     "sudo divvy filter": "needs the system instance; tests/long/vm/machines has one",
     "scripts/prepare check": "installs packages, as scripts/check has done",

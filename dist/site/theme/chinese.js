@@ -8,7 +8,6 @@ const SECTIONS = {
   'All pages': '全部页面',
   Start: '入门',
   Jobs: '作业',
-  Serving: '推理服务',
   Administration: '管理',
   'Several servers': '多台服务器',
   Reference: '参考',

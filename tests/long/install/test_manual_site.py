@@ -88,7 +88,7 @@ def test_a_page_fits_the_screen(page, site, name, size):
         ("How do I limit a user to two GPUs?", "admin/quotas"),
         ("Who used the GPUs last month?", "admin/usage"),
         ("job pending", "user/why"),
-        ("exit code 137", "user/errors"),
+        ("exit code 137", "user/why"),
         ("Is there a way to use my virtualenv?", "user/job-environment"),
         ("怎么取消作业", "zh-CN/user-guide"),
     ],

@@ -8,7 +8,7 @@ from cluster import Cluster
 
 
 def test_the_page_trains_on_two_nodes():
-    page = (harness.SOURCE / "docs/user/multi-node.md").read_text()
+    page = (harness.SOURCE / "docs/user/from-slurm.md").read_text().split("\n## Train on several nodes\n")[1]
     program, script, commands, expected = re.findall(r"```\w*\n(.*?)```", page, re.S)
     torch = shlex.quote(os.environ["DIVVY_TEST_TORCH"])
     with Cluster([("a100-80gb:5", "whole whole whole whole auto")] * 2) as cluster:
