@@ -4,6 +4,12 @@
  * A job gets the snapshot's counterpart of its directory, of absolute paths on its command line, and
  * of the directories from which Python would import the project. Its output files stay as they are.
  *
+ * Some paths still lead to the working copy: absolute paths in --param values, in `sh -c` or in a
+ * script, and an editable installation in an environment that only the job's script activates.
+ * Linked files, such as installed packages and ignored build products, are not frozen. A copy stays
+ * frozen even if a job outside the snapshot writes the project's file. Python's shutil.rmtree refuses
+ * a link, and git in a job reports the project's current commit.
+ *
  *     AUTO(job_snapshot) struct job_snapshot snapshot = { .dir = NULL };
  *     job_snapshot_apply(session, &snapshot, &spec, e);   // for each job; the first copies the files
  */

@@ -9,6 +9,11 @@
  * Limits, accounting and termination then follow from the cgroup. It warns about commands that it
  * cannot confine, and has the supervisor watch the Docker clients that wait for a container
  * (docker_watch.h). It prevents accidents, and is no security boundary.
+ *
+ * Without a terminal, -t is dropped. If the job lacks a GPU that the command lists, CUDA gets all of
+ * the job's GPUs. A container without --rm remains for `logs`, `cp` and `commit`, but Docker cannot
+ * start it once the task's cgroup is gone. If the job's end has killed it, podman 4.3 lists it as
+ * Stopping, and cannot start it either.
  */
 #ifndef DIVVY_SUPERVISE_CONTAINER_WRAPPER_H
 #define DIVVY_SUPERVISE_CONTAINER_WRAPPER_H
