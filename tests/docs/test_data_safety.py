@@ -34,11 +34,10 @@ CLAIMS = {
             ["test_without_a_backup_an_empty_database_keeps_running_jobs"],
         "Running jobs continue, and waiting jobs stay queued":
             [UPGRADE, "test_todays_divvyd_takes_over_while_jobs_run"],
+        "twice the size of `divvy.db` must be free": ["test_it_waits_for_space_and_takes_none"],
         "Running jobs, services and leases stay": ["test_an_upgrade_and_the_guides_downgrade_while_work_runs"],
     },
     RESTORE_PAGE: {
-        "Running jobs continue. No accepted job is lost or started twice":
-            ["test_a_job_outlives_the_daemon", "test_killed_anywhere", "acknowledged_commits_survive_a_kill"],
         "The change is completed or rolled back at the next start":
             ["test_killed_anywhere", "test_killed_between_any_two_steps"],
         "Waiting jobs stay queued. Running jobs end as `lost`, or are requeued":
@@ -46,36 +45,27 @@ CLAIMS = {
         "A submission is on disk before it is acknowledged":
             ["test_an_acknowledged_submission_survives_a_power_cut", "test_a_torn_wal_leaves_whole_transactions"],
         "so are the start and exit records of a job": ["test_start_and_end_are_on_the_disk_when_they_count"],
-        "New jobs are rejected, and no accepted job is lost": ["test_a_full_disk_refuses_and_loses_nothing"],
         "divvyd refuses to start and does not modify the file":
             ["test_a_damaged_store_is_refused_and_left_alone", "test_a_store_that_was_cut_short"],
-        "names the record and the newest backup": ["test_an_unreadable_record_is_reported_and_never_backed_up"],
         "divvyd checks its database and copies it": [RESTORE_KEEPS],
         "The three most recent copies are kept": ["three_private_copies_are_kept_whatever_the_date"],
         "A damaged database never replaces a good copy": ["a_damaged_database_replaces_no_backup"],
         "A copy is made only if twice the size of the database": ["test_a_backup_does_not_fill_a_small_disk"],
         "no job ID or lease ID is reused": [RESTORE_KEEPS, RESTORE_REVERTS],
+        "A restore keeps the running jobs with their current time limits": [RESTORE_KEEPS],
+        "Other state returns to the time of the backup":
+            [RESTORE_REVERTS, RESTORE_PLANS, "test_a_changed_booking_survives_a_crash_and_is_undone_by_a_restore"],
         "It keeps its result": ["test_ended_tasks_keep_their_results_and_the_sweep_ends_once"],
         "The job is held like the others": ["test_without_results_jobs_and_end_commands_are_held_and_append"],
         "The job is `lost`": [RESTORE_KEEPS],
         "It is held, and that dependency becomes": ["test_the_dependents_of_a_lost_job_are_held_and_no_gpu_is_blamed"],
-        "The job is unknown": [RESTORE_REVERTS],
         "Its running tasks continue as individual jobs": [RESTORE_KEEPS],
-        "The job keeps the new limit": [RESTORE_KEEPS],
         "The running job keeps that memory": ["test_a_resized_share_keeps_its_size"],
         "The service stays as it is now": [RESTORE_SERVICES],
         "The service is defined again, but stopped": [RESTORE_SERVICES],
-        "A service still takes over its running replicas":
-            ["test_a_service_takes_over_the_jobs_that_release_5fc1ebdd_started"],
         "The change stays, also after the next reboot": ["test_vgpus_stay_as_they_are_also_after_a_reboot"],
-        "A running benchmark continues": ["test_a_benchmark_returns_its_gpu_as_it_found_it"],
         "Maintenance began or ended": [RESTORE_PLANS],
-        "A job that runs in the booking continues": ["test_a_job_outlives_its_booking_and_no_id_is_reused"],
-        "It has its earlier times again": ["test_a_changed_booking_survives_a_crash_and_is_undone_by_a_restore"],
-        "It is back. Cancel it again": [RESTORE_PLANS],
-        "They are lost": [RESTORE_PLANS],
         "It ends no process": ["test_a_lease_that_has_expired_since_the_backup_ends_no_process"],
-        "The change is undone": [RESTORE_REVERTS],
         "a lease keeps its GPU or slice": ["test_leases_stay_as_they_are_and_keep_their_slices"],
         "Ended leases are back": ["test_leases_revert_without_live_copies"],
         "Removed services start again":
@@ -83,13 +73,12 @@ CLAIMS = {
         "To keep a newer vGPU": ["test_a_newer_vgpu_can_be_taken_over_without_live_copies"],
         "The slice is treated as created by another program": [RESTORE_REVERTS],
         "New jobs and leases are rejected, and waiting jobs do not start":
-            [FULL_DISK, "test_a_full_disk_refuses_a_lease_and_loses_none"],
+            [FULL_DISK, "test_a_full_disk_refuses_and_loses_nothing", "test_a_full_disk_refuses_a_lease_and_loses_none"],
         "You can still cancel and signal jobs, end leases and take GPUs out of service":
             [FULL_DISK, "test_a_job_can_be_cancelled_after_a_restart"],
         "Services keep their replicas and do not go to sleep":
             ["test_a_service_stays_awake_and_a_sleeping_one_refuses_at_once"],
         "Time limits and memory limits are still enforced": [FULL_DISK, "test_the_gpu_memory_limit_is_enforced"],
-        "The new release reads the database of every earlier release": [UPGRADE],
         "Before divvyd migrates the database to a new format, it saves a copy":
             ["an_older_store_is_backed_up_and_migrated"],
         "Running jobs continue during the migration":
@@ -97,10 +86,7 @@ CLAIMS = {
         "A migration that fails or is interrupted leaves the database unchanged":
             ["a_migration_that_fails_changes_nothing", "test_a_kill_at_any_point_leaves_a_whole_database",
              "a_disk_that_fills_up_leaves_the_old_database", "an_abandoned_migration_changes_nothing"],
-        "The migration does not begin unless": ["test_it_waits_for_space_and_takes_none"],
         "An older release refuses the new format": [DOWNGRADE, "test_a_store_from_the_future_is_left_alone"],
-        "is reported as written by a newer release": [
-            "test_an_unknown_field_is_not_damage", "test_a_field_of_a_newer_release_is_reported_and_kept"],
     },
     "docs/admin/quotas.md": {
         "Running jobs continue, even if they exceed a new quota": [
@@ -112,7 +98,7 @@ CLAIMS = {
         "The package cannot be removed while jobs are running": [REMOVAL],
         "purging deletes both": [REMOVAL],
     },
-    "docs/admin/mig.md": {
+    "docs/admin/partitioning.md": {
         "After a reboot or a driver upgrade, divvyd recreates the same slices":
             ["test_kept_over_a_reboot", "test_kept_over_a_driver_that_is_loaded_anew"],
         "`divvy-layout.service` restores the layout": ["test_restored_over_a_reboot_without_a_daemon"],
@@ -126,7 +112,6 @@ CLAIMS = {
             ["test_a_wrong_date_deletes_no_history", "a_corrected_date_is_accepted_at_once",
              "a_new_date_is_accepted_after_a_week_of_uptime"],
     },
-    "docs/admin/troubleshooting.md": {},
     "README.md": {},
 }
 CLAIM_WORDS = re.compile(r"surviv|jobs continue|is not lost|no \w+ (job )?is lost|after (a|the) (reboot|crash)", re.I)

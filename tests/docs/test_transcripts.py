@@ -83,7 +83,7 @@ SCENES = {
         "divvy service start chat --replicas 3 --slice 2g.20gb --listen $PORT --sleep-after 15m -- vllm serve MODEL"),
 }
 READS = re.compile(r"divvy (gpus|queue|logs|why|show|status|health|doctor|shares|service show)\b")
-NEED_SLURM = ("docs/admin/cluster.md", "docs/admin/slurm.md", "docs/admin/slurm-static-slices.md")  # tests/slurm runs their blocks
+NEED_SLURM = ("docs/admin/cluster.md", "docs/admin/slurm.md")  # tests/slurm runs their blocks
 NEED_SSH = ("docs/admin/ssh.md",)  # tests/peers/test_servers_ssh.py runs its blocks
 QUICK = ("README.md", "docs/user/jobs.md", "docs/user/sweeps.md")
 

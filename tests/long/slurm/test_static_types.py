@@ -169,7 +169,7 @@ def test_a_request_gets_its_profile_and_model(cluster, request_, device):
 
 
 def test_the_example_prints_what_the_page_shows(cluster):
-    page = (SOURCE / "docs/admin/slurm-static-slices.md").read_text()
+    page = (SOURCE / "docs/admin/slurm.md").read_text().split("## Convert static MIG slices")[1]
     command, output = re.search(r"```console\n\$ (.*)\n(.*\n)", page).groups()
     assert cluster.alice.shell(command).stdout == output
 
