@@ -12,6 +12,25 @@
  * one appears.
  *
  * The gate never fails a launch. If it cannot work, launches pass.
+ *
+ * A kernel cannot be taken back once it is launched, so delaying launches is the only way to change
+ * the driver's equal split. Timing each kernel would be expensive, and NVML's utilization is an
+ * average over up to a second, so the gate times windows. That time includes the time slices of
+ * other processes; core/sharing/gpu_time_arbitration.h says what is charged. A change of the
+ * timing also belongs in tests/model/model_gpu_time.c.
+ *
+ * Limitations:
+ * - Some waits have no hook: those inside a graph or queued by another thread, small or non-linear
+ *   copies, and waits beyond 256 in flight or 4,000 a second. Before a window, such a wait is
+ *   noticed after 10 ms. Inside one, it is charged and counts as a backlog.
+ * - Short gaps between launches are charged, but are no backlog.
+ * - Long kernels that follow many short ones pass before the window shrinks, and are charged later.
+ * - If work in flight waits for a later launch, the holder gets 20 ms every 2 s.
+ * - A launch on the legacy stream closes the windows of blocking streams, and the reverse, because
+ *   a late event would make the blocking streams wait for each other.
+ * - A window that is left open on a per-thread default stream is charged by estimate.
+ * - A stopped process counts as idle once its pulse is stale, and is charged when it continues.
+ * - A holder that reports false times can gain the driver's equal split, as by ignoring the gate.
  */
 #ifndef DIVVY_CUDA_GATE_H
 #define DIVVY_CUDA_GATE_H

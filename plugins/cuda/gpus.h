@@ -5,6 +5,9 @@
  * maps the limits and claims a ledger slot. A child of fork forgets all this, and attaches at its
  * next call if the driver works there. Each module resets its own state in a pthread_atfork
  * handler.
+ *
+ * If the limits or the ledger are unusable, or the ledger has no free slot, cuInit fails with
+ * CUDA_ERROR_DEVICE_UNAVAILABLE and a line on standard error.
  */
 #ifndef DIVVY_CUDA_GPUS_H
 #define DIVVY_CUDA_GPUS_H

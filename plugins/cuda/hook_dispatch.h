@@ -11,6 +11,19 @@
  *
  * A function is looked up at its first use. If the driver lacks it, the call returns
  * CUDA_ERROR_NOT_FOUND.
+ *
+ * The CUDA shim is two proxy libraries, libcuda.so.1 and libnvidia-ml.so.1, which enforce a GPU
+ * share's limits inside a job's processes: its memory (memory/charge.h) and its GPU time (gate.h).
+ * divvyd sets the limits through files (core/sharing/shim_abi.h).
+ *
+ * Programs must load it unmodified, whether they link the driver or use dlopen. A proxy therefore
+ * has the driver's SONAME, defines only its hooks, and depends on the real library under a private
+ * name, where the loader finds every other function. A version of a hooked function that is newer
+ * than the shim reaches the driver unchecked, unless `sharing.strict` hides it.
+ *
+ * A hook's own driver calls may run during a stream capture; see capture_mode.h. For a new CUDA
+ * release, regenerate host/cuda/functions.def with scripts/cuda-functions. A test then fails for
+ * each new function that needs a hook or a line in not-intercepted.txt.
  */
 #ifndef DIVVY_CUDA_HOOK_DISPATCH_H
 #define DIVVY_CUDA_HOOK_DISPATCH_H

@@ -1,4 +1,4 @@
-# The CUDA shim's proxy libraries; see docs/dev/shim.md. They need libc only.
+# The CUDA shim's proxy libraries; see hook_dispatch.h. They need libc only.
 shim_inc = [src_inc, include_directories('..')]
 shim_sources = {
   'cuda': files(

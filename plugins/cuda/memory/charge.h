@@ -4,6 +4,10 @@
  * Every hook reserves before the driver allocates, and releases after the driver frees. "Too much"
  * is always CUDA_ERROR_OUT_OF_MEMORY. A NULL output pointer and an unknown address go to the driver
  * unchanged, so the program gets the driver's own error.
+ *
+ * Where the driver enforces the limit, the shim refuses nothing until the holder asks for managed
+ * memory, which the driver does not count. nvidia-smi shows the holder's memory, but lists all
+ * processes of the GPU, because it reads them through a private interface.
  */
 #ifndef DIVVY_CUDA_MEMORY_CHARGE_H
 #define DIVVY_CUDA_MEMORY_CHARGE_H

@@ -7,6 +7,10 @@
  * CUDA error; their next programs connect to the next server.
  *
  * The results are left in each attempt's `mps`, where attempts/mps_client.h acts on them.
+ *
+ * A job is known to have caused a fault if the kernel log names its process, or if it is the
+ * server's only job. A client can exit before its server, so a failed job is released only after
+ * the server has been checked again. A client's fault does not count as a death of the server.
  */
 #ifndef DIVVY_DAEMON_SHARING_MPS_JOBS_H
 #define DIVVY_DAEMON_SHARING_MPS_JOBS_H

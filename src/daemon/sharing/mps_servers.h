@@ -3,7 +3,9 @@
  *
  * A server is an attempt without a job: its job directory is in RUN/mps/attempts, and its one task
  * is the monitor (supervise/mps/monitor.h). So it runs as its user, can open only its GPU, outlives
- * divvyd and is adopted from that directory. divvyd itself only reads files. See docs/dev/mps.md.
+ * divvyd and is adopted from that directory. divvyd itself only reads files.
+ * Nothing about a server is in the database. The directory of one that failed stays until its jobs
+ * are requeued or have ended, so that a restarted divvyd finds the cause.
  *
  * Nothing is reference-counted. In each round of the event loop, every job and lease says what it
  * needs, and servers that nobody named are stopped:

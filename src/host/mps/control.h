@@ -10,6 +10,10 @@
  *
  *     struct mps_control c = { .program = path, .limit_us = 10 * CLOCK_SECOND };
  *     r = mps_set_defaults(&c, 25, 4096, e);
+ *
+ * Limits are whole MiB for device 0, because the program reads "1.5G" as 1 MiB, and sets no limit
+ * for a UUID. tests/peers/test_mps_control.py checks such behavior on NVIDIA's program. Its server
+ * needs a GPU, so the replies of an active server and faults are tested only on the stand-in.
  */
 #ifndef DIVVY_HOST_MPS_CONTROL_H
 #define DIVVY_HOST_MPS_CONTROL_H
