@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/location/id_prefix.h"
 #include "base/macros.h"
 #include "base/parse/string_table.h"
 #include "base/strv.h"
@@ -362,9 +363,55 @@ static int find_guess(const struct session *s, char *const *words, const struct 
     return STATUS_OK;
 }
 
+/* ---- reruns ---- */
+
+static uint64_t latest_run_of(const struct job_view *v)
+{
+    return v->rerun.id ? v->rerun.id : v->id;
+}
+
+/* The copy of a job that has completed is not linked to it as a rerun. */
+static int find_unfinished_copy(struct client *c, uint64_t id, uint64_t *ret, struct err *e)
+{
+    struct job_filter f = { .has_uid = true, .uid = getuid(), .fold = true, .after = id };
+    int more = 1;
+    while (more > 0) {
+        AUTO(job_list) struct job_list page = { .jobs = NULL };
+        more = client_jobs(c, &f, &page, e);
+        for (size_t i = 0; i < page.count; i++)
+            if (page.jobs[i].copy_of == id)
+                *ret = page.jobs[i].id;
+    }
+    return more;
+}
+
+/* Two copies at once would work in the same directory. */
+static int check_no_unfinished_retry(struct client *c, const struct job_view *v, struct err *e)
+{
+    uint64_t copy = job_state_ended(job_view_latest_state(v)) ? 0 : v->rerun.id;
+    int r = copy || v->array_id ? 0 : find_unfinished_copy(c, latest_run_of(v), &copy, e);
+    if (r < 0 || !copy)
+        return r;
+    auto_free char *label = text_dup(job_label(&v->facts).text);
+    return err_set(e, -EALREADY,
+                   "%s%s is already being retried as %s%" PRIu64 ", which has not ended; for a "
+                   "second copy: divvy submit --again %s%s",
+                   id_prefix("#"), label, id_prefix("#"), copy, id_prefix(""), label);
+}
+
+/* A job and its reruns have the same latest run, which is copied once. */
+static bool is_first_mention(struct job_ids *runs, const struct job_view *v)
+{
+    for (size_t i = 0; i < runs->count; i++)
+        if (runs->items[i].id == latest_run_of(v))
+            return false;
+    job_ids_add(runs, latest_run_of(v));
+    return true;
+}
+
 /* Appends the ID `word` to *ret, without the jobs of a sweep whose latest run has completed. */
 static int add_unless_completed(const struct session *s, struct client *c, const char *word,
-                                char ***ret)
+                                struct job_ids *runs, char ***ret)
 {
     AUTO(job_ids) struct job_ids ids = { .items = NULL };
     AUTO(text) struct text tasks = TEXT_INIT;
@@ -380,7 +427,10 @@ static int add_unless_completed(const struct session *s, struct client *c, const
         if (client_job(c, ids.items[i].id, &v, &e) < 0)
             return subcommand_fail(s, &e);
         bool is_in_sweep = v.array_id || v.batch_id;
-        if (!is_in_sweep || job_view_latest_state(&v) != JOB_COMPLETED)
+        bool is_wanted = !is_in_sweep || job_view_latest_state(&v) != JOB_COMPLETED;
+        if (is_wanted && check_no_unfinished_retry(c, &v, &e) < 0)
+            return subcommand_fail(s, &e);
+        if (is_wanted && is_first_mention(runs, &v))
             indices[count++] = v.array_index;
         if (v.array_id) /* the job ID of a task would copy its whole array */
             id = v.array_id;
@@ -395,11 +445,12 @@ static int add_unless_completed(const struct session *s, struct client *c, const
 static int drop_completed(const struct session *s, char *const *line, char ***ids)
 {
     struct err e = ERR_INIT;
+    AUTO(job_ids) struct job_ids runs = { .items = NULL };
     char **named = take_ptr(*ids);
     int status = STATUS_OK;
     AUTO_PTR(client_close) struct client *c = connect_early(s, line, &status);
     for (size_t i = 0; status == STATUS_OK && named && named[i]; i++)
-        status = add_unless_completed(s, c, named[i], ids);
+        status = add_unless_completed(s, c, named[i], &runs, ids);
     strv_free(named);
     if (status != STATUS_OK || *ids)
         return status;
