@@ -10,8 +10,9 @@
 #include "client/command/subcommand.h"
 
 struct remote_job {
-    bool exports_copy; /* --again prints the copy */
-    const char *copy;  /* --again submits this JSON; NULL: none */
+    bool exports_copy;  /* --again prints the copy */
+    bool is_redirected; /* the sender has a terminal, but prints to a file */
+    const char *copy;   /* --again submits this JSON; NULL: none */
     /* `run` calls this once its job is queued. May be NULL. */
     void (*on_queued)(const struct remote_job *job);
     void *arg;

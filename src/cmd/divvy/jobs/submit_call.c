@@ -2,9 +2,12 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/location/id_prefix.h"
 #include "client/rpc/single_request.h"
+#include "client/submit/remote_job.h"
 #include "cmd/divvy/jobs/wait.h"
 #include "client/command/sweep_targets.h"
 #include "core/job/default_output.h"
@@ -77,49 +80,72 @@ static json_t *submitted_to_json(const struct client_submitted *job)
     return j;
 }
 
-static bool prints_only_ids(const struct session *s, const struct submit_call *call)
+bool submit_is_redirected(const struct session *s)
 {
-    return call->quiet || !s->screen.tty;
+    struct stat st;
+    if (s->remote_job)
+        return s->remote_job->is_redirected;
+    return isatty(STDERR_FILENO) && fstat(STDOUT_FILENO, &st) == 0 && S_ISREG(st.st_mode);
+}
+
+static bool has_reader(const struct session *s, bool quiet)
+{
+    return !quiet && (s->screen.tty || submit_is_redirected(s));
+}
+
+int submit_print_answer(const struct session *s, bool quiet, const struct text *ids,
+                        const char *line)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (!has_reader(s, quiet))
+        return subcommand_print(ids);
+    if (!s->screen.tty) {
+        subcommand_note("%s", line);
+        return subcommand_print(ids);
+    }
+    text_addf(&t, "%s\n", line);
+    return subcommand_print(&t);
+}
+
+static int print_one(const struct session *s, const struct submit_call *call,
+                     const struct client_submitted *job, const char *line)
+{
+    AUTO(text) struct text id = TEXT_INIT;
+    if (s->json) {
+        auto_json json_t *j = submitted_to_json(job);
+        return subcommand_print_json(j);
+    }
+    text_addf(&id, "%s%" PRIu64 "\n", id_prefix(""), job->id);
+    return submit_print_answer(s, call->quiet, &id, line);
+}
+
+static void describe_job(struct text *t, struct client *client, const struct job_spec *spec,
+                         const struct client_submitted *job)
+{
+    text_addf(t, "%s%" PRIu64 " %s asks for ", id_prefix("#"), job->id, spec->name);
+    format_request(t, &spec->request, WORDING_STANDARD);
+    if (slurm_command_nodes(spec) > 1)
+        text_addf(t, " on each of %u nodes", slurm_command_nodes(spec));
+    if (!spec->array) /* they are those of its first task only */
+        add_gpus(t, job->gpus);
+    text_addf(t, "%s%s; output in ", spec->array ? ", array " : "", spec->array ? spec->array : "");
+    add_output(t, client, spec, job->id);
 }
 
 int submit_print_job(const struct session *s, struct client *client, const struct submit_call *c,
                      const struct job_spec *spec, const struct client_submitted *job)
 {
-    AUTO(text) struct text t = TEXT_INIT;
-    if (s->json) {
-        auto_json json_t *j = submitted_to_json(job);
-        return subcommand_print_json(j);
-    }
-    if (prints_only_ids(s, c)) {
-        text_addf(&t, "%s%" PRIu64 "\n", id_prefix(""), job->id);
-    } else {
-        text_addf(&t, "%s%" PRIu64 " %s asks for ", id_prefix("#"), job->id, spec->name);
-        format_request(&t, &spec->request, WORDING_STANDARD);
-        if (slurm_command_nodes(spec) > 1)
-            text_addf(&t, " on each of %u nodes", slurm_command_nodes(spec));
-        if (!spec->array) /* they are those of its first task only */
-            add_gpus(&t, job->gpus);
-        text_addf(&t, "%s%s; output in ", spec->array ? ", array " : "",
-                  spec->array ? spec->array : "");
-        add_output(&t, client, spec, job->id);
-        text_add(&t, "\n");
-    }
-    return subcommand_print(&t);
+    AUTO(text) struct text line = TEXT_INIT;
+    if (!s->json && has_reader(s, c->quiet)) /* it may ask divvyd */
+        describe_job(&line, client, spec, job);
+    return print_one(s, c, job, line.buf);
 }
 
 int submit_print_copy(const struct session *s, const struct submit_call *call, const char *action,
                       const struct client_submitted *job)
 {
-    AUTO(text) struct text t = TEXT_INIT;
-    if (s->json) {
-        auto_json json_t *j = submitted_to_json(job);
-        return subcommand_print_json(j);
-    }
-    if (prints_only_ids(s, call))
-        text_addf(&t, "%s%" PRIu64 "\n", id_prefix(""), job->id);
-    else
-        text_addf(&t, "%s %s%" PRIu64 "\n", action, id_prefix("#"), job->id);
-    return subcommand_print(&t);
+    auto_free char *line = text_fmt("%s %s%" PRIu64, action, id_prefix("#"), job->id);
+    return print_one(s, call, job, line);
 }
 
 static int wait_for_one(const struct session *s, struct client *c, uint64_t id)

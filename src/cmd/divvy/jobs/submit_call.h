@@ -15,8 +15,14 @@ struct submit_call {
     struct job_ids again; /* --again: the jobs to resubmit */
 };
 
+/* True if the user is at a terminal and sends standard output to a file, as with `> train.log`. */
+bool submit_is_redirected(const struct session *s);
+
 /* All of these return an exit status. */
 
+/* A terminal gets `line`, and anything else `ids`. A redirected submission prints both. */
+int submit_print_answer(const struct session *s, bool quiet, const struct text *ids,
+                        const char *line);
 /* Prints JSON, the ID, or on a terminal what the job asks for and where its output goes. */
 int submit_print_job(const struct session *s, struct client *client, const struct submit_call *c,
                      const struct job_spec *spec, const struct client_submitted *job);

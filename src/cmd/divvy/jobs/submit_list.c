@@ -9,6 +9,7 @@
 #include "base/location/id_prefix.h"
 #include "base/strv.h"
 #include "base/parse/text_file.h"
+#include "cmd/divvy/jobs/submit_call.h"
 #include "cmd/divvy/jobs/submit_list_warnings.h"
 #include "client/render/job_status_message.h"
 #include "core/job/output/shared_outputs.h"
@@ -276,7 +277,7 @@ static int send_all(struct batch *b, struct client *c, struct accepted *t, struc
 }
 
 /* The IDs need not be consecutive, so the line gives no range. */
-static int print_confirmation(const json_t *ids)
+static char *confirmation_of(const json_t *ids)
 {
     AUTO(text) struct text t = TEXT_INIT;
     uint64_t first = (uint64_t)json_integer_value(json_array_get(ids, 0));
@@ -285,8 +286,7 @@ static int print_confirmation(const json_t *ids)
     if (more)
         text_addf(&t, " and %zu more; to list them: divvy show %s%" PRIu64 " --sweep", more,
                   id_prefix(""), first);
-    text_add(&t, "\n");
-    return subcommand_print(&t);
+    return text_take(&t);
 }
 
 static int print_accepted(const struct session *s, const struct accepted *jobs, bool quiet)
@@ -302,12 +302,13 @@ static int print_accepted(const struct session *s, const struct accepted *jobs, 
         json_put(j, "cards", json_incref(jobs->gpus));
         return subcommand_print_json(j);
     }
-    bool is_sweep = jobs->batch_id && json_array_size(jobs->ids);
-    if (is_sweep && s->screen.tty && !quiet)
-        return print_confirmation(jobs->ids);
     json_array_foreach(jobs->ids, i, id)
         text_addf(&t, "%s%" JSON_INTEGER_FORMAT "\n", id_prefix(""), json_integer_value(id));
-    return subcommand_print(&t);
+    bool is_sweep = jobs->batch_id && json_array_size(jobs->ids);
+    if (!is_sweep)
+        return subcommand_print(&t);
+    auto_free char *line = confirmation_of(jobs->ids);
+    return submit_print_answer(s, quiet, &t, line);
 }
 
 /* After a failure, reports which lines were queued. */

@@ -35,7 +35,8 @@ enum job_request_flag {
     JOB_REQUEST_ESTIMATE = 1 << 1, /* the sender chooses among several offers */
     JOB_REQUEST_KEEP = 1 << 2,     /* --keep-on-hangup */
     JOB_REQUEST_HAND_OVER = 1 << 3,
-    JOB_REQUEST_EXPORT = 1 << 4, /* --again prints its copy (client/submit/remote_job.h) */
+    JOB_REQUEST_EXPORT = 1 << 4,     /* --again prints its copy (client/submit/remote_job.h) */
+    JOB_REQUEST_REDIRECTED = 1 << 5, /* the sender has a terminal, but prints to a file */
 };
 
 struct job_request {

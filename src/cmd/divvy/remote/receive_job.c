@@ -79,6 +79,7 @@ static void adopt_request(struct session *s, struct receiver *r, const char *sub
     remote_job_use_own_variable(&r->request.env, "DIVVY_ROOT");
     use_own_account(&r->request.env);
     r->job.exports_copy = r->request.flags & JOB_REQUEST_EXPORT;
+    r->job.is_redirected = r->request.flags & JOB_REQUEST_REDIRECTED;
     r->job.copy = r->request.copy;
     s->remote_job = &r->job;
     environ = r->request.env;

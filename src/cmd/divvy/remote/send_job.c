@@ -9,6 +9,7 @@
 
 #include "base/fds.h"
 #include "base/parse/text_file.h"
+#include "cmd/divvy/jobs/submit_call.h"
 #include "cmd/divvy/remote/choice_lock.h"
 #include "cmd/divvy/remote/follow_run.h"
 #include "cmd/divvy/remote/hosts.h"
@@ -129,6 +130,7 @@ static int send_requests(struct sender *d, const struct server_list *servers, st
                                    .copy = d->copy,
                                    .flags = JOB_REQUEST_HAND_OVER };
     request.flags |= d->session->screen.tty ? JOB_REQUEST_TERMINAL : 0;
+    request.flags |= submit_is_redirected(d->session) ? JOB_REQUEST_REDIRECTED : 0;
     request.flags |= servers->count > 1 ? JOB_REQUEST_ESTIMATE : 0;
     request.flags |= command_line_find(d->line, "keep-on-hangup") ? JOB_REQUEST_KEEP : 0;
     request.flags |= d->exports ? JOB_REQUEST_EXPORT : 0;
