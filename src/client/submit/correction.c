@@ -13,6 +13,7 @@
 #include "client/rpc/single_request.h"
 #include "client/submit/command_check.h"
 #include "client/submit/command_check_policy.h"
+#include "client/submit/input_program.h"
 #include "client/submit/job_spec.h"
 #include "client/submit/launcher_warnings.h"
 #include "client/submit/param_warnings.h"
@@ -183,6 +184,11 @@ static int check_job(const struct session *s, struct client *c, const struct job
         subcommand_note("%s", problem.text);
     if (!has_command)
         return 0;
+    r = input_program_check(&job, e);
+    if (r < 0)
+        return r;
+    if (r > 0)
+        subcommand_note("%s", e->text);
     warn_of_command(s, &job);
     warn_of_fewer_places(c, v, &job);
     return 0;

@@ -21,7 +21,9 @@
 #include "client/command/foreign_option_hint.h"
 #include "client/submit/launcher_warnings.h"
 #include "client/submit/freeze_job.h"
+#include "client/submit/gpu_constraint.h"
 #include "client/submit/gpu_fraction.h"
+#include "client/submit/input_program.h"
 #include "client/submit/output_warnings.h"
 #include "client/submit/param_warnings.h"
 #include "client/submit/path_check.h"
@@ -493,6 +495,17 @@ static int check_program(const struct session *session, const struct submission 
     return r < 0 ? err_set(e, r, "%s", problem.text) : 0;
 }
 
+/* On a cluster, #SBATCH --input gives a script an input. */
+static int check_input(const struct session *session, const struct submission *s,
+                       const struct job_spec *spec, struct err *e)
+{
+    int r = submission_slurm_reads_request(session, spec) ? 0 : input_program_check(spec, e);
+    bool only_warns = r > 0 || (r < 0 && s->estimates);
+    if (only_warns && !s->is_placeholder)
+        warn(s, e->text);
+    return only_warns ? 0 : r;
+}
+
 /* A variable in single quotes is never expanded, because no shell runs the command. */
 static void warn_of_variable(const struct session *session, const struct submission *s,
                              const struct job_spec *spec)
@@ -516,6 +529,8 @@ int submission_make(const struct session *session, const struct submission *s, s
         return r;
     warn_of_options(session, s, ret);
     r = check_program(session, s, ret, false, e);
+    if (r == 0)
+        r = check_input(session, s, ret, e);
     if (r < 0)
         job_spec_done(ret);
     return r;
@@ -638,6 +653,8 @@ int submission_spec(const struct session *session, struct submission *s, bool ma
     r = check_program(session, s, ret, unmarked, &e);
     if (r < 0)
         return refuse_program(session, &e);
+    if (may_be_script && check_input(session, s, ret, &e) < 0)
+        return subcommand_usage_error(session, "%s", e.text);
     warn_of_variable(session, s, ret);
     keep_shared_output(ret);
     return STATUS_OK;
@@ -653,11 +670,11 @@ int submission_add_snapshot(const struct session *session, const struct submissi
     return job_snapshot_apply(session, s->snapshot, spec, e);
 }
 
-int submission_send(const struct session *session, struct client *c, const struct job_spec *spec,
+int submission_send(const struct session *session, struct client *c, struct job_spec *spec,
                     struct client_submitted *ret)
 {
     struct err e = ERR_INIT;
-    if (client_submit(c, spec, ret, &e) < 0)
+    if (gpu_constraint_apply(c, spec, &e) < 0 || client_submit(c, spec, ret, &e) < 0)
         return subcommand_fail(session, &e);
     submit_notice_print(ret->note);
     return STATUS_OK;

@@ -12,10 +12,12 @@
 
 struct submission {
     struct job_options options;
-    char **words;   /* argv from the subcommand on; borrowed; NULL: no command line */
-    char **command; /* points into `words`, NULL-terminated; NULL: not given */
-    bool quoted;    /* `command` followed "--", so it is not a script */
-    bool quiet;     /* suppress warnings, such as those about dropped variables */
+    char **words;        /* argv from the subcommand on; borrowed; NULL: no command line */
+    char **command;      /* points into `words`, NULL-terminated; NULL: not given */
+    bool quoted;         /* `command` followed "--", so it is not a script */
+    bool estimates;      /* nothing is submitted, and the job may as well be interactive */
+    bool is_placeholder; /* the user gave no command */
+    bool quiet;          /* suppress warnings, such as those about dropped variables */
     struct job_snapshot *snapshot; /* see submission_add_snapshot; NULL: neither option */
     /* For lines of a batch file: */
     char **line;       /* its words, into which `command` points */
@@ -53,10 +55,10 @@ int submission_add_snapshot(const struct session *session, const struct submissi
                             struct job_spec *spec, struct err *e);
 
 /*
- * Submits the job and prints divvyd's notice. On failure, prints the error and returns the exit
- * status.
+ * Applies the job's constraint (gpu_constraint.h), submits it and prints divvyd's notice. On
+ * failure, prints the error and returns the exit status.
  */
-int submission_send(const struct session *session, struct client *c, const struct job_spec *spec,
+int submission_send(const struct session *session, struct client *c, struct job_spec *spec,
                     struct client_submitted *ret);
 
 /* True if Slurm reads directives from the job's script, so `spec` may lack its request. */

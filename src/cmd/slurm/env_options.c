@@ -12,6 +12,7 @@ static const struct {
 } variables[] = {
     { "ACCOUNT", "account", false },
     { "ARRAY_INX", "array", false },
+    { "CONSTRAINT", "constraint", false },
     { "CPUS_PER_GPU", "cpus-per-gpu", false },
     { "ERROR", "error", false },
     { "EXPORT", "export", false },

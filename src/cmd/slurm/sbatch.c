@@ -13,6 +13,7 @@
 #include "slurm/options/sbatch_translate.h"
 #include "client/rpc/single_request.h"
 #include "client/submit/freeze_job.h"
+#include "client/submit/gpu_constraint.h"
 #include "client/submit/submission.h"
 #include "cmd/slurm/command.h"
 #include "core/job/job_array.h"
@@ -165,7 +166,7 @@ static void report_variables(const struct call *c)
         command_note("options from the environment: %s", c->variables);
 }
 
-static int submit(const struct call *c, const struct job_spec *spec)
+static int submit(const struct call *c, struct job_spec *spec)
 {
     AUTO(client_submitted) struct client_submitted job = { .id = 0 };
     AUTO(text) struct text t = TEXT_INIT;
@@ -174,7 +175,7 @@ static int submit(const struct call *c, const struct job_spec *spec)
     if (!client)
         return EXIT_FAILURE;
     client_set_fail_fast(client, c->wait);
-    if (client_submit(client, spec, &job, &e) < 0) {
+    if (gpu_constraint_apply(client, spec, &e) < 0 || client_submit(client, spec, &job, &e) < 0) {
         (void)command_fail("Batch job submission failed: %s", e.text);
         report_variables(c);
         return EXIT_FAILURE;

@@ -34,7 +34,7 @@ static const struct sbatch_option known[] = {
     { "error", 'e', "--error", OUTPUT },
     { "mail-type", 0, "--mail-type", MAIL_TYPE },
     { "mail-user", 0, "--mail-user", MAIL_USER },
-    { "constraint", 'C', NULL, IGNORED_OPTION },
+    { "constraint", 'C', NULL, CONSTRAINT },
     { "prefer", 0, NULL, IGNORED_OPTION },
     { "comment", 0, NULL, IGNORED_OPTION },
     { "open-mode", 0, "--append", OPEN_MODE },

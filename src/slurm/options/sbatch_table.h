@@ -37,6 +37,7 @@ enum sbatch_conversion {
     MAIL_USER,
     OPEN_MODE,
     INVALID_DEPENDENCY,
+    CONSTRAINT, /* it may select GPU models (client/submit/gpu_constraint.h) */
     IGNORED_OPTION,
     IGNORED_FLAG,
     SUBMIT_FLAG, /* a flag that the sbatch command handles itself */

@@ -300,6 +300,10 @@ static int take_option(struct translation *t, const struct sbatch_option *k, con
         return take_either(t, k, value, "append", "truncate");
     case INVALID_DEPENDENCY:
         return take_either(t, k, value, "no", "yes");
+    case CONSTRAINT:
+        t->constraint = value ? value : "";
+        t->constraint_line = t->line;
+        return 0;
     case SUBMIT_FLAG:
         return t->by_sbatch ? 0 : ignore_option(t, k, value);
     case IGNORED_OPTION:
@@ -400,8 +404,9 @@ static int take_word(struct translation *t, const struct script_options *found, 
     const char *next =
         i + 1 < found->count && found->lines[i + 1] == t->line ? found->argv[i + 1] : NULL;
     /* Unlike sbatch, divvy submit accepts these options with or without a separate value. */
-    bool optional =
-        !t->by_sbatch && (k->how == NICE || k->how == IGNORED_OPTION || k->how == IGNORED_FLAG);
+    bool may_be_ignored =
+        k->how == CONSTRAINT || k->how == IGNORED_OPTION || k->how == IGNORED_FLAG;
+    bool optional = !t->by_sbatch && (k->how == NICE || may_be_ignored);
     if (!value && (optional ? next && next[0] != '-' : sbatch_takes_value(k))) {
         if (!next)
             return translation_fail(t, "this option needs a value");

@@ -150,6 +150,22 @@ static int resolve_tasks_per_gpu(struct translation *t, struct gres_request *gpu
     return t->tasks <= REQUEST_TASKS_MAX ? 0 : translation_fail(t, "too many tasks are requested");
 }
 
+/* Only the submitter knows which GPU models are installed. A comma would end the variable. */
+static void pass_on_constraint(struct translation *t, const struct gres_request *gpu)
+{
+    bool has_gpu = t->own_gpu || gpu->count || gpu->mem_bytes;
+    t->line = t->constraint_line;
+    if (!has_gpu || !t->constraint[0] || !text_is_printable(t->constraint)) {
+        t->sounds_like_gpu |= gres_is_gpu(t->constraint, strlen(t->constraint));
+        translation_ignore(t, "--constraint");
+        return;
+    }
+    auto_free char *value = text_dup(t->constraint);
+    for (char *comma = value; (comma = strchr(comma, ','));)
+        *comma = '&';
+    translation_set_env(t, "JOB_CONSTRAINTS", value);
+}
+
 /* An sbatch script runs once; srun inside it starts the tasks. */
 int translation_finish(struct translation *t)
 {
@@ -160,6 +176,8 @@ int translation_finish(struct translation *t)
         return translation_fail(t, e.text);
     if (r == 0)
         r = resolve_tasks_per_gpu(t, &gpu);
+    if (r == 0 && t->constraint)
+        pass_on_constraint(t, &gpu);
     if (r == 0)
         r = emit_gpus(t, &gpu);
     if (r == 0 && t->gpus_per_task && !t->own_gpu)

@@ -34,6 +34,8 @@ struct translation {
     unsigned tasks_per_gpu_line;
     char *gpu_error; /* see translation_unusable_gpu; owned; NULL: none */
     unsigned gpu_error_line;
+    const char *constraint; /* borrowed; NULL: not given */
+    unsigned constraint_line;
     bool sounds_like_gpu; /* "--partition=gpu" */
     struct err *e;
 };

@@ -17,8 +17,9 @@ CLIENTS = os.environ.get("SLURM_CLIENTS", "/nowhere/bin")
 @pytest.fixture
 def client(box, request):
     """Runs a program of theirs in the box, with two GPUs in Divvy's queue."""
-    box.machine.up("a100-80gb:2")
-    if getattr(request, "param", "") == "personal":
+    kind = getattr(request, "param", "")
+    box.machine.up(*(["rtx4090", "a100-80gb", "rtx4090"] if kind == "mixed" else ["a100-80gb:2"]))
+    if kind == "personal":
         box.divvy.run("start")
     else:
         box.divvy.configure("mode_hold: 0s\ncards: {default: {pool: queue, mode: auto}}\n")
@@ -282,6 +283,35 @@ main()
            "hydra.launcher.gpus_per_node=1", "hydra.launcher.mem_gb=1", needs="hydra_plugins")
     seen = box.folder.glob("multirun/*/*/*/seen")
     assert sorted(path.read_text() for path in seen) == ["1 GPU-", "2 GPU-"]
+
+
+@pytest.mark.parametrize("client", ["mixed"], indirect=True)
+def test_snakemake_gets_the_model_of_its_constraint(client, box):
+    (box.folder / "Snakefile").write_text("""
+rule all:
+    input: expand("out{i}.txt", i=[1, 2])
+rule one:
+    output: "out{i}.txt"
+    resources: mem_mb=200, runtime=2, gpu=1, slurm_partition="main", constraint="a100"
+    shell: "divvy-probe > {output}"
+""")
+    client("snakemake", "--executor", "slurm", "-j", "2", "--slurm-init-seconds-before-status-checks", "5")
+    assert all("A100" in (box.folder / f"out{i}.txt").read_text() for i in (1, 2))
+
+
+@pytest.mark.parametrize("client", ["mixed"], indirect=True)
+def test_hydra_gets_the_model_of_its_constraint(client, box):
+    (box.folder / "app.py").write_text("""
+import subprocess
+import hydra
+
+@hydra.main(config_path=None, version_base=None)
+def main(config): subprocess.run(f"divvy-probe >seen{config.x}", shell=True, check=True)
+main()
+""")
+    client("python3", "app.py", "--multirun", "+x=1,2,3", "hydra/launcher=submitit_slurm", "hydra.launcher.mem_gb=1",
+           "hydra.launcher.gpus_per_node=1", "hydra.launcher.constraint=a100", needs="hydra_plugins")
+    assert ["A100" in path.read_text() for path in box.folder.glob("seen?")] == [True] * 3
 
 
 @pytest.mark.parametrize("client", ["personal"], indirect=True)

@@ -4,6 +4,7 @@
 #include "base/parse/json_fields.h"
 #include "base/parse/shell_quote.h"
 #include "base/strv.h"
+#include "client/submit/gpu_constraint.h"
 #include "core/job/job_array.h"
 #include "core/job/job_params.h"
 #include "core/messages/reason.h"
@@ -138,14 +139,17 @@ int submit_when(const struct session *s, struct submission *submission)
     struct err e = ERR_INIT;
     if (!submission->command) {
         submission->command = placeholder;
-        submission->quoted = true;
+        submission->quoted = submission->is_placeholder = true;
     }
+    submission->estimates = true;
     int status = submission_spec(s, submission, true, &spec);
     if (status != STATUS_OK)
         return status;
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
+    if (gpu_constraint_apply(c, &spec, &e) < 0)
+        return subcommand_fail(s, &e);
     auto_json json_t *body = job_spec_to_json(&spec, true);
     if (client_post(c, "/v1/when", body, &estimate, &e) < 0)
         return subcommand_fail(s, &e);

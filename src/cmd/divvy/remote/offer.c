@@ -193,9 +193,10 @@ static int survey_command(const struct session *s, struct command_line *l, struc
     static char *placeholder[] = { shell, NULL };
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
     struct err e = ERR_INIT;
-    if (!l->submission.command && command_line_find(l, "when")) {
+    l->submission.estimates = command_line_find(l, "when");
+    if (!l->submission.command && l->submission.estimates) {
         l->submission.command = placeholder;
-        l->submission.quoted = true;
+        l->submission.quoted = l->submission.is_placeholder = true;
     }
     int status = submission_spec(s, &l->submission, text_same(s->subcommand, "submit"), &spec);
     if (status != STATUS_OK)

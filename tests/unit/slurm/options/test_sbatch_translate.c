@@ -216,7 +216,8 @@ static void no_gpu_is_left_out(void **state)
     says("--mail-type=END,ERROR", "--mail-type=END [");
     says("--mail-type=END,ERROR", "left out: --mail-type=ERROR (line 2)");
     says("--nice 10", "--nice=10");
-    says("--constraint=a100 --gpus=1", "--gpus=1 [");
+    becomes("--constraint=a100 --gpus=1", "--gpus=1");
+    tells("-C v100 -C a100,ib --gres=gpu:1", "SLURM_JOB_CONSTRAINTS=a100&ib");
     says("--partition=gpu", "the job gets no GPU, #SBATCH --gpus=1 asks for one");
     becomes("--gres=gpu:0", "");
 }
