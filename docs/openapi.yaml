@@ -2150,6 +2150,8 @@ components:
         listening: {type: boolean}
         open: {type: integer, description: Requests that a replica is serving}
         held: {type: integer, description: Requests that wait for a replica}
+        waiting: {type: integer, description: The held requests that wait for their turn while the replicas are full}
+        turns: {type: string, nullable: true, enum: [untried, "on", "off", null], description: "Whether users take fair turns; untried until requests overlap. Later releases may add values"}
         sleep_after_us: {type: integer, nullable: true}
         model: {type: string, nullable: true, description: The name by which requests are routed to this service}
         keys: {type: boolean, description: Requests need an API key}

@@ -215,6 +215,25 @@ static void add_endpoint(struct text *t, const struct endpoint_view *p)
     text_add(t, "\n");
 }
 
+static void add_turns(struct text *t, const struct endpoint_view *p)
+{
+    switch (p->turns) {
+    case SERVICE_TURNS_UNKNOWN:
+        break;
+    case SERVICE_TURNS_UNTRIED:
+        text_add(t, "turns     not needed yet; they apply if the server reports its capacity\n");
+        break;
+    case SERVICE_TURNS_ON:
+        text_addf(t, "turns     users take fair turns; %u %s\n", p->waiting,
+                  p->waiting == 1 ? "request waits" : "requests wait");
+        break;
+    case SERVICE_TURNS_OFF:
+        text_addf(t, "turns     none, because %s\n",
+                  p->affinity ? "the service has --affinity" : "the server reports no capacity");
+        break;
+    }
+}
+
 static void add_access(struct text *t, const struct service_view *v)
 {
     AUTO(service_spec) struct service_spec spec = { .replicas = 0 };
@@ -245,6 +264,7 @@ void service_add_details(struct text *t, const struct screen *s, const struct se
     text_add(t, "\n");
     if (v->endpoint.port)
         add_endpoint(t, &v->endpoint);
+    add_turns(t, &v->endpoint);
     add_access(t, v);
     auto_free char *replica = text_fmt("%s.", v->name); /* such a reason is in that one's row */
     bool repeats = s->tty && v->endpoint.reason[0] && strstr(v->reason, v->endpoint.reason);

@@ -79,6 +79,8 @@ static const struct json_row replica_rows[] = {
     { NULL },
 };
 
+static const char *const turns_names[] = { NULL, "untried", "on", "off" };
+
 static const struct json_row endpoint_rows[] = {
     { "address", ENDPOINT(address), JSON_TOLERANT },
     { "port", ENDPOINT(port) },
@@ -86,6 +88,8 @@ static const struct json_row endpoint_rows[] = {
     { "listening", ENDPOINT(listening) },
     { "open", ENDPOINT(open) },
     { "held", ENDPOINT(held) },
+    { "waiting", ENDPOINT(waiting) },
+    { "turns", ENDPOINT(turns), JSON_TOLERANT, JSON_NAMES(turns_names) },
     { "sleep_after_us", ENDPOINT(sleep_after_us), JSON_OR_NULL, JSON_TIME },
     { "model", ENDPOINT(model), OPTIONAL_TEXT },
     { "keys", ENDPOINT(keys) },

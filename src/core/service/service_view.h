@@ -59,6 +59,14 @@ struct replica_view {
     char reason[SERVICE_REASON_SIZE]; /* why it waits, failed or moved; may quote its log */
 };
 
+/* Whether the endpoint gives its users fair turns. */
+enum service_turns {
+    SERVICE_TURNS_UNKNOWN, /* it is not listening, or is of an earlier release */
+    SERVICE_TURNS_UNTRIED, /* it asks the server for its limit only once requests overlap */
+    SERVICE_TURNS_ON,
+    SERVICE_TURNS_OFF,
+};
+
 /* The built-in endpoint. */
 struct endpoint_view {
     char address[SERVICE_ADDRESS_MAX + 1];
@@ -66,6 +74,8 @@ struct endpoint_view {
     uint64_t job;  /* 0: none */
     bool listening;
     uint32_t open, held; /* requests */
+    uint32_t waiting;    /* of those held: for their turn */
+    enum service_turns turns;
     int64_t sleep_after_us;
     char model[SERVICE_MODEL_MAX + 1]; /* "": none */
     bool keys;                         /* it requires an API key */

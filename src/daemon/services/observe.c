@@ -91,8 +91,9 @@ static void read_endpoint(struct service *s, struct replica_runtime *run, int64_
         seen->idle_since_us = now_us;
         s->endpoint_idle_us = status.idle_since_us;
     }
-    seen->open = status.open;
-    seen->held = status.held;
+    /* A request that waits for its turn is being served, so no other service must yield for it. */
+    seen->open = status.open + status.waiting;
+    seen->held = status.held - status.waiting;
     if (memcmp(s->reported.failing, status.failing, sizeof status.failing) != 0) {
         s->failed_us = now_us;
         s->files_stale = true;

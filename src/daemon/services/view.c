@@ -233,6 +233,13 @@ static void view_replicas(struct service *s, struct now now, struct service_view
             view_replica(s, &sorted[i], now, service_view_add_replica(v));
 }
 
+static const enum service_turns shown_turns[] = {
+    [ENDPOINT_TURNS_UNKNOWN] = SERVICE_TURNS_UNKNOWN,
+    [ENDPOINT_TURNS_UNTRIED] = SERVICE_TURNS_UNTRIED,
+    [ENDPOINT_TURNS_ON] = SERVICE_TURNS_ON,
+    [ENDPOINT_TURNS_OFF] = SERVICE_TURNS_OFF,
+};
+
 static void view_endpoint(struct service *s, struct now now, struct endpoint_view *v)
 {
     AUTO(text) struct text reason = TEXT_INIT;
@@ -245,8 +252,10 @@ static void view_endpoint(struct service *s, struct now now, struct endpoint_vie
     v->affinity = s->spec.affinity;
     v->job = r ? r->job_id : 0;
     v->listening = r && r->state == REPLICA_READY;
-    v->open = v->listening ? s->state.seen.open : 0;
-    v->held = v->listening ? s->state.seen.held : 0;
+    v->open = v->listening ? s->reported.open : 0;
+    v->held = v->listening ? s->reported.held : 0;
+    v->waiting = v->listening ? s->reported.waiting : 0;
+    v->turns = v->listening ? shown_turns[s->reported.turns] : SERVICE_TURNS_UNKNOWN;
     if (r && !v->listening)
         (void)explain(s, r, now, &reason); /* the view has no time for it */
     text_fit(v->reason, sizeof v->reason, reason.buf);

@@ -245,11 +245,14 @@ static void read_flows(struct fields *status, const char *key, struct endpoint_f
 #define STATUS(member) JSON_AT(struct endpoint_status, member)
 
 static const char *const silence_keys[ENDPOINT_SILENCES] = { "silent", "on_trial", "probed" };
+static const char *const turns_names[] = { NULL, "untried", "on", "off" };
 static const struct json_row status_rows[] = {
     { "listening", STATUS(listening) },
     { "port", STATUS(port), .max = UINT16_MAX },
     { "open", STATUS(open) },
     { "held", STATUS(held) },
+    { "waiting", STATUS(waiting) },
+    { "turns", STATUS(turns), JSON_TOLERANT, JSON_NAMES(turns_names) },
     { "idle_since_us", STATUS(idle_since_us), JSON_TIME },
     { "sleep_ack", STATUS(sleep_ack) },
     { "requests", STATUS(requests) },
@@ -269,6 +272,9 @@ int endpoint_status_write(int dir, const struct endpoint_status *status, struct 
         json_put(json, silence_keys[i], flows_to_json(status->silent[i]));
     json_put(json, "one_client", flows_to_json(status->one_client));
     json_put(json, "failing", flows_to_json(status->failing));
+    json_put(json, "probe_failures", flows_to_json(status->probe_failures));
+    json_put(json, "served", flows_to_json(status->served));
+    json_put(json, "failed", flows_to_json(status->failed));
     json_put(json, "used", flows_to_json(status->used));
     return write_json(own, ENDPOINT_STATUS_FILE, json, e);
 }
@@ -288,11 +294,15 @@ int endpoint_status_read(int dir, struct endpoint_status *ret, struct err *e)
     fields_open(&f, json, "the endpoint's status", e);
     json_table_get(&f, status_rows, FIELDS_LENIENT, &status);
     text_make_printable(status.error);
+    status.waiting = MIN_OF(status.waiting, status.held);
     for (size_t i = 0; i < ENDPOINT_SILENCES; i++)
         read_flows(&f, silence_keys[i], status.silent[i]);
     read_flows(&f, "one_client", status.one_client);
     read_flows(&f, "flows", status.flows);
     read_flows(&f, "failing", status.failing);
+    read_flows(&f, "probe_failures", status.probe_failures);
+    read_flows(&f, "served", status.served);
+    read_flows(&f, "failed", status.failed);
     read_flows(&f, "used", status.used);
     r = fields_close(&f, FIELDS_LENIENT);
     if (r >= 0)

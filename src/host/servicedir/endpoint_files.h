@@ -80,6 +80,14 @@ enum endpoint_silence {
     ENDPOINT_SILENCES,
 };
 
+/* Whether requests take fair turns. A server is asked for its limit only once requests overlap. */
+enum endpoint_turns {
+    ENDPOINT_TURNS_UNKNOWN, /* an endpoint of an earlier release */
+    ENDPOINT_TURNS_UNTRIED,
+    ENDPOINT_TURNS_ON,
+    ENDPOINT_TURNS_OFF, /* the server reports no limit, or the service has --affinity */
+};
+
 /* A number of requests of one replica. */
 struct endpoint_flows {
     uint64_t serial; /* 0: unused, like all later entries */
@@ -96,6 +104,9 @@ struct endpoint_status {
     unsigned port;
     unsigned open; /* requests that a replica is serving */
     unsigned held; /* requests that wait for a replica */
+    /* Of those, the ones that wait for their turn while a replica serves. Earlier, they were `open`. */
+    unsigned waiting;
+    enum endpoint_turns turns;
     /*
      * When the last request ended or was refused, or the endpoint started; 0 while not idle. After
      * a request that the server rejects with 401 or 403, it returns to its earlier value. The
@@ -115,7 +126,15 @@ struct endpoint_status {
     struct endpoint_flows flows[ENDPOINT_FLOWS_MAX];
     /* Requests that failed in a row, for the replicas that the endpoint avoids if it can. */
     struct endpoint_flows failing[ENDPOINT_FLOWS_MAX];
-    struct endpoint_flows one_client[ENDPOINT_FLOWS_MAX]; /* 1 where one client sent them all */
+    /* 1 where they prove little: one client sent them all and no probe failed, or all got 503. */
+    struct endpoint_flows one_client[ENDPOINT_FLOWS_MAX];
+    /* Probes that failed in a row, for replicas in `failing`. A 503 or a 501 is no verdict. */
+    struct endpoint_flows probe_failures[ENDPOINT_FLOWS_MAX];
+    /*
+     * Totals for each ready replica, with failures as in `failing`. They can start again from 0
+     * after a time without a link, and with a new endpoint.
+     */
+    struct endpoint_flows served[ENDPOINT_FLOWS_MAX], failed[ENDPOINT_FLOWS_MAX];
     /* 1 for each replica that has served a request with a body, which probably needs a model. */
     struct endpoint_flows used[ENDPOINT_FLOWS_MAX];
 };
@@ -140,8 +159,8 @@ struct endpoint_args {
 };
 
 /*
- * On SIGTERM the endpoint frees the port, refuses held requests and exits when the open ones have
- * ended. The caller frees the result with strv_free.
+ * On SIGTERM the endpoint frees the port, refuses the requests that have no replica to wait for,
+ * and exits when the others have ended. The caller frees the result with strv_free.
  */
 char **endpoint_argv(const char *program, const struct endpoint_args *args);
 
