@@ -5,6 +5,7 @@ fuzz_targets = {
   'api_body': daemon_dep,
   'http': rpc_dep,
   'endpoint': endpoint_dep,
+  'load_report': endpoint_dep,
   'options': subcommands_dep,
   'text': parse_dep,
   'kernel_line': driver_dep,

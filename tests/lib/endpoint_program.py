@@ -17,6 +17,7 @@ OK_CLOSED = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\no
 CHUNKED = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
 FORWARDED = b"X-Forwarded-For: 127.0.0.1\r\nX-Forwarded-Proto: http\r\n"
 POST = b"POST /a HTTP/1.1\r\nHost: h\r\n"
+OWN_REQUESTS = tuple(b"GET %s HTTP/1.0" % path for path in (b"/v1/models", b"/props", b"/metrics", b"/v1/loads"))
 
 
 def get(path="/a", fields=""):
@@ -80,7 +81,7 @@ class Replica:
         while True:
             peer = self.accept_any()
             head = peer.head()
-            if not head.startswith(b"GET /v1/models HTTP/1.0"):
+            if not head.startswith(OWN_REQUESTS):
                 return peer, head
             peer.close()
 
@@ -98,7 +99,7 @@ def accept_at_any(replicas):
         replica = next(replica for replica in replicas if replica.listener in ready)
         peer = replica.accept_any()
         head = peer.head()
-        if not head.startswith(b"GET /v1/models HTTP/1.0"):
+        if not head.startswith(OWN_REQUESTS):
             return replica, peer, head
         peer.close()
 

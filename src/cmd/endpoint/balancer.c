@@ -88,6 +88,23 @@ static unsigned penalty(const struct balancer_replica *r, const struct balancer_
     return silent + (is_avoided(r, request) ? 2 : 0);
 }
 
+static bool is_full(const struct balancer_replica *r, const struct balancer_request *request)
+{
+    return request->takes_turns && capacity_is_full(&r->capacity, request->now_us);
+}
+
+/*
+ * Only a known limit sends a request elsewhere, and only to a replica that has a limit too. Else the
+ * first one to answer would get a whole burst while the others are being asked, as would a hung one.
+ */
+static bool has_room_unlike(const struct balancer_replica *r, const struct balancer_replica *other,
+                            const struct balancer_request *request)
+{
+    if (is_full(r, request) || capacity_is_unlimited(&r->capacity, request->now_us))
+        return false;
+    return is_full(other, request) && capacity_is_known(&other->capacity, request->now_us);
+}
+
 static bool is_better(const struct balancer_replica *r, const struct balancer_replica *than,
                       const struct balancer_request *request, uint64_t usual)
 {
@@ -95,6 +112,8 @@ static bool is_better(const struct balancer_replica *r, const struct balancer_re
         return r->serial == usual;
     if (penalty(r, request) != penalty(than, request))
         return penalty(r, request) < penalty(than, request);
+    if (has_room_unlike(r, than, request) || has_room_unlike(than, r, request))
+        return !is_full(r, request);
     /* If all fail, they take turns: the one that fails fastest is no better than the others. */
     if (r->open != than->open && !is_avoided(r, request))
         return r->open < than->open;
@@ -180,6 +199,8 @@ int balancer_connect(struct balancer *b, const struct balancer_request *request,
     uint64_t conversation = conversation_key(&request->conversation);
     int failure = -ENOENT;
     for (struct balancer_replica *r; (r = choose_with_cache(b, request, turn, cached));) {
+        if (is_full(choose(b, request, turn), request)) /* else a follow-up may go to a full one */
+            return -EBUSY;
         r->last_turn = ++b->turn;
         auto_free char *path = servicedir_link_path(".", r->link);
         int fd = connect_socket(path);

@@ -19,6 +19,7 @@
 #define DIVVY_CMD_ENDPOINT_BALANCER_H
 
 #include "cmd/endpoint/affinity.h"
+#include "cmd/endpoint/capacity.h"
 #include "cmd/endpoint/conversation.h"
 #include "cmd/endpoint/silence.h"
 #include "host/servicedir/servicedir.h"
@@ -34,6 +35,7 @@ struct balancer_replica {
     int64_t failed_us;      /* the last of them */
     uint64_t failed_client; /* who sent them all; 0: several clients */
     struct silence silence;
+    struct capacity capacity; /* kept by the caller */
     int64_t avoided_since_us, avoided_for_us;
 };
 
@@ -51,7 +53,8 @@ struct balancer_request {
     struct conversation conversation; /* all zeros if there is a `client` */
     bool tests; /* it will have an outcome, so it may go to a replica whose trial is due */
     bool has_body;
-    bool exact; /* `ret_serial` must be right even while divvyd is changing the links */
+    bool takes_turns; /* it waits while the best replica is full */
+    bool exact;       /* `ret_serial` must be right even while divvyd is changing the links */
 };
 
 /* Starts as all zeros. */
@@ -74,6 +77,7 @@ bool balancer_refresh(struct balancer *b);
 /*
  * Returns a connected non-blocking socket. Equally busy replicas take turns, and one that does not
  * accept is passed over. -EAGAIN: a replica's backlog is full, or descriptors are short.
+ * -EBUSY: the request takes turns, and the best replica is full.
  * -ECONNREFUSED: a replica has a link, but does not listen. -ENOENT: there is no link.
  */
 int balancer_connect(struct balancer *b, const struct balancer_request *request,

@@ -189,6 +189,7 @@ static bool status_is_stale(const struct endpoint *p)
     return !p->x.stopping &&
            (status_is_urgent(p) || now->open != old->open || now->held != old->held ||
             now->idle_since_us != old->idle_since_us || now->requests != old->requests ||
+            now->waiting != old->waiting || now->turns != old->turns ||
             now->refused != old->refused || !text_same(now->error, old->error) ||
             memcmp(now->silent, old->silent, sizeof now->silent) != 0 ||
             memcmp(now->failing, old->failing, sizeof now->failing) != 0 ||

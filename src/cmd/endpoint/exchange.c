@@ -35,6 +35,7 @@ static void exchange_free(struct exchange *c)
     c->x->fetches -= c->fetch;
     c->x->read_ahead_bytes -= c->read_ahead_bytes;
     router_release(c);
+    exchange_leave_turns(c);
     text_done(&c->client.out);
     text_done(&c->replica.out);
     response_filter_done(&c->response);
@@ -52,7 +53,7 @@ bool exchange_is_unanswered(const struct exchange *c)
     return c->stage == ROUTING || c->stage == HELD || c->stage == RELAYING;
 }
 
-static bool is_rejected(const struct exchange *c)
+bool exchange_is_rejected(const struct exchange *c)
 {
     return c->response.status == 401 || c->response.status == 403;
 }
@@ -71,7 +72,7 @@ static void tally(struct exchange *c, int change, enum stage next)
     else
         *(c->stage == HELD ? &x->status.held : &x->status.open) += (unsigned)change;
     if (change < 0 && next >= FLUSHING)
-        *(is_rejected(c) ? &x->rejected_us : &x->used_us) = x->now_us;
+        *(exchange_is_rejected(c) ? &x->rejected_us : &x->used_us) = x->now_us;
     x->status.idle_since_us = x->status.held || x->status.open ? 0 : x->used_us;
 }
 
@@ -99,9 +100,12 @@ void exchange_enter(struct exchange *c, enum stage stage)
 {
     tally(c, -1, stage);
     if (c->stage == HELD)
-        TAILQ_REMOVE(&c->x->held, c, in_held);
+        exchange_dequeue(c);
     if (c->stage == RELAYING) {
         peer_close(&c->replica);
+        exchange_end_turn(c);
+        if (c->asks_capacity)
+            exchange_end_question(c);
         balancer_release(&c->x->balancer, c->serial, c->session, outcome_of(c), c->x->now_us);
         bool unserved = outcome_of(c) == BALANCER_FAILED || c->response.status == 429;
         balancer_release_conversation(&c->x->balancer, &c->conversation.found, unserved,
@@ -112,7 +116,9 @@ void exchange_enter(struct exchange *c, enum stage stage)
     c->stage = stage;
     tally(c, 1, stage);
     if (stage == HELD)
-        TAILQ_INSERT_TAIL(&c->x->held, c, in_held);
+        exchange_enqueue(c);
+    if (stage == RELAYING)
+        exchange_begin_turn(c);
     if (stage >= FLUSHING)
         request_reader_cancel(&c->reader);
     exchange_schedule(c);

@@ -7,6 +7,10 @@
  * again. Each direction buffers about 64 KiB and then stops reading. Only a chat request is
  * read further before it has a replica, until its conversation is known (conversation.h).
  *
+ * Requests that run the model take turns: they are also held while the replicas are full
+ * (capacity.h), and the user with the fewest open requests goes next. That wait replaces one in the
+ * server, so no limit on held requests applies to it.
+ *
  * Events and the request reader only record what happened. exchanges_advance acts on it, and is
  * the only function that frees an exchange. One iteration of the loop is:
  *
@@ -38,6 +42,14 @@ struct exchange;
 struct router;
 TAILQ_HEAD(exchange_list, exchange);
 
+struct turns {
+    LIST_HEAD(, turn_user) users; /* each has its own list of held requests */
+    unsigned held;                /* in all those lists */
+    bool crowded;                 /* they are held although a replica serves */
+    int64_t crowded_us;           /* when that was last so */
+    uint64_t turn;
+};
+
 struct exchanges {
     /* set by the loop */
     struct endpoint_args args;
@@ -57,7 +69,8 @@ struct exchanges {
     unsigned suspects_open; /* likewise requests that follow a rejected one; each for up to 1 s */
 
     /* private */
-    struct exchange_list all, held, pending; /* oldest first */
+    struct exchange_list all, held, pending; /* oldest first; `held` has those without turns */
+    struct turns turns;
     struct saved_models models;
     char *check_copies[ENDPOINT_CHECKS]; /* whole responses; NULL: none */
     unsigned fetches;
@@ -88,7 +101,7 @@ void exchanges_advance(struct exchanges *x);
 /* True if exchanges_advance has work that no event will announce. */
 bool exchanges_runnable(const struct exchanges *x);
 
-/* Passes held requests to replicas, oldest first. Some may wait for a replica that is starting. */
+/* Passes held requests to replicas, user by user. Some may wait for a replica that is starting. */
 void exchanges_retry_held(struct exchanges *x);
 /* Applies the time limits, and `control` to the held requests. Renews the lists in `status`. */
 void exchanges_expire(struct exchanges *x);

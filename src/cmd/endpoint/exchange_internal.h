@@ -46,11 +46,12 @@ struct exchange {
     size_t read_ahead_bytes; /* that `replica.out` has held for that */
     struct routing *routing; /* the router's; may be NULL */
     struct response_filter response;
-    char *credentials;     /* of REQUEST_MODELS */
-    struct scrape *scrape; /* NULL: the response is not merged from several */
-    uint64_t session;      /* identifies the client of an ordinary request */
-    unsigned check;        /* of REQUEST_CHECK: its index in the control file */
-    uint64_t serial;       /* of the replica */
+    char *credentials;      /* of REQUEST_MODELS */
+    struct scrape *scrape;  /* NULL: the response is not merged from several */
+    uint64_t session;       /* identifies the client of an ordinary request */
+    struct turn_user *user; /* NULL: it takes no turns */
+    unsigned check;         /* of REQUEST_CHECK: its index in the control file */
+    uint64_t serial;        /* of the replica */
     int64_t held_since_us, relayed_since_us;
     int64_t progress_us; /* when the client last made progress, or the wait for it began */
     int64_t asked_us;    /* since when it has waited only for the replica */
@@ -59,8 +60,10 @@ struct exchange {
     bool deserted;                    /* its client has left after the response's head */
     bool forwarded;                   /* the replica has been sent some of the request */
     bool fetch;                       /* the endpoint's own request, which has no client */
+    bool asks_capacity;               /* such a request, for a load report */
+    bool has_place;                   /* it counts against its replica's limit */
     bool suspect; /* the server will probably reject it, so it is not in the status yet */
-    bool request_complete;
+    bool request_complete, response_complete;
     bool replica_failed; /* its response is missing, malformed or cut short */
     bool probed;         /* the first byte of the response was sent in advance */
 };
@@ -73,6 +76,8 @@ struct exchange *exchange_new(struct exchanges *x, int client);
 void exchange_schedule(struct exchange *c);
 /* It has a head, and the end of its response is still to come. */
 bool exchange_is_unanswered(const struct exchange *c);
+/* The server has refused its credentials. */
+bool exchange_is_rejected(const struct exchange *c);
 /* Keeps the counts and the list of held requests, and closes what the stage does not need. */
 void exchange_enter(struct exchange *c, enum stage stage);
 /* From now on, it is in the status. */
@@ -118,6 +123,40 @@ int exchange_connect(struct exchange *c);
 int exchange_connect_to(struct exchange *c, uint64_t serial);
 /* Why a held request can wait no longer, or NULL. */
 const char *exchange_hold_ends(const struct exchange *c);
+
+/* ---- exchange_turns.c: fairness between users ---- */
+
+/* Sets `user` if the request takes turns. `key` is the name of its API key, or "". */
+void exchange_join_turns(struct exchange *c, const char *key, const struct request_head *head);
+/* Before it is freed. */
+void exchange_leave_turns(struct exchange *c);
+/* When any request enters and leaves the stage HELD. */
+void exchange_enqueue(struct exchange *c);
+void exchange_dequeue(struct exchange *c);
+/* Likewise for RELAYING. */
+void exchange_begin_turn(struct exchange *c);
+void exchange_end_turn(struct exchange *c);
+/* On each tick. While a request waits for its own client, another one gets its place. */
+void exchange_review_place(struct exchange *c);
+/* The oldest that takes no turns, else the oldest of the user whose turn it is, else NULL. */
+struct exchange *exchanges_next_held(const struct exchanges *x);
+/* The held requests that wait only for their turn. */
+unsigned exchanges_count_waiting(const struct exchanges *x);
+/*
+ * For a held request that would be refused. If it has waited for its turn, it gets the rest of a
+ * leaving replica's drain time, as it would have in that server's queue. False: refuse it.
+ */
+bool exchange_pass_to_draining(struct exchange *c);
+
+/* ---- exchange_capacity.c: asking replicas how many requests they run ---- */
+
+/* Asks those that are due, with the credentials of `held`, because a server may have its own key. */
+void exchanges_ask_capacity(struct exchanges *x, const struct exchange *held);
+/* For such a question: when it leaves RELAYING, and on each tick before that. */
+void exchange_end_question(struct exchange *c);
+void exchange_expire_question(struct exchange *c);
+/* Renews `turns` and `waiting` in the status. */
+void exchanges_report_turns(struct exchanges *x);
 
 /* ---- exchange_monitoring.c: answers without a replica ---- */
 

@@ -34,6 +34,12 @@ static void expire_suspicion(struct exchange *c)
         exchange_clear_suspicion(c);
 }
 
+static void end_hold(struct exchange *c, const char *why)
+{
+    if (!exchange_pass_to_draining(c))
+        exchange_refuse(c, why);
+}
+
 static void expire(struct exchange *c)
 {
     struct exchanges *x = c->x;
@@ -45,12 +51,15 @@ static void expire(struct exchange *c)
     const char *why = c->stage == HELD ? exchange_hold_ends(c) : NULL;
     if (c->suspect)
         expire_suspicion(c);
+    exchange_review_place(c);
     if (c->client.eof && c->reader.active)
         exchange_schedule(c); /* exchange_client_is_gone could not tell yet */
     if (c->scrape && c->stage == RELAYING)
         exchange_scrape_expire(c);
+    else if (c->asks_capacity && c->stage == RELAYING)
+        exchange_expire_question(c);
     else if (why)
-        exchange_refuse(c, why);
+        end_hold(c, why);
     else if ((c->stage == READING_HEAD && (slow || (hurries && waited_us >= HEAD_GRACE_US))) ||
              (c->stage == LINGERING && waited_us >= LINGER_US))
         exchange_close(c);
@@ -67,6 +76,7 @@ void exchanges_expire(struct exchanges *x)
     for (size_t i = 0; i < x->balancer.count; i++)
         exchanges_judge(x, &x->balancer.replicas[i]);
     balancer_report(&x->balancer, x->now_us, &x->status);
+    exchanges_report_turns(x);
 }
 
 /* Its descriptors are free after the next exchanges_advance. */

@@ -6,6 +6,8 @@
 
 #include "cmd/endpoint/own_responses.h"
 
+#define FETCHES_PER_REPLICA 2 /* a trial, and a question about its load */
+
 /* ---- the service's own check paths ---- */
 
 /* "/" is a web application's page, and must wake it. The well-known paths need no copy. */
@@ -53,7 +55,7 @@ static int connect_own_request(struct exchange *c)
 /* NULL if too many are open. */
 static struct exchange *new_fetch(struct exchanges *x, enum request_kind kind)
 {
-    if (x->fetches >= SAVED_MODELS_MAX + ENDPOINT_CHECKS + x->balancer.count)
+    if (x->fetches >= SAVED_MODELS_MAX + ENDPOINT_CHECKS + FETCHES_PER_REPLICA * x->balancer.count)
         return NULL;
     struct exchange *c = exchange_new(x, -1);
     c->request.kind = kind;

@@ -22,12 +22,13 @@ static void replica_failed(struct exchange *c, const char *why)
 
 static void response_ended(struct exchange *c)
 {
+    c->response_complete = true;
     exchange_note_response(c, NULL, 0);
     if (!c->fetch) {
         exchange_finish(c);
         return;
     }
-    if (!c->trial)
+    if (!c->trial && !c->asks_capacity)
         exchange_save_copy(c);
     exchange_close(c);
 }
@@ -38,6 +39,11 @@ static void answer_health(struct exchange *c)
     text_clear(&c->client.out);
     own_response_health(&c->client.out, &c->request, "ready");
     exchange_finish(c);
+}
+
+static size_t fetch_bytes_max(const struct exchange *c)
+{
+    return c->asks_capacity ? LOAD_PAGE_BYTES_MAX : SAVED_MODELS_BYTES_MAX;
 }
 
 static void read_response(struct exchange *c)
@@ -66,7 +72,7 @@ static void read_response(struct exchange *c)
     else if (c->request.kind == REQUEST_HEALTH && c->response.status == 404 &&
              c->response.state != RESPONSE_HEAD)
         answer_health(c);
-    else if (c->fetch && c->client.out.len > SAVED_MODELS_BYTES_MAX)
+    else if (c->fetch && c->client.out.len > fetch_bytes_max(c))
         exchange_close(c);
     else if (c->response.state == RESPONSE_COMPLETE)
         response_ended(c);

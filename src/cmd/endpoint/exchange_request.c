@@ -5,6 +5,7 @@
 #include <sys/epoll.h>
 
 #include "cmd/endpoint/own_responses.h"
+#include "cmd/endpoint/router/router.h"
 
 #define READ_AHEAD_TOTAL_MAX ((size_t)256 << 20) /* beyond it, requests are routed without */
 
@@ -33,6 +34,7 @@ static void on_head(struct request_reader *r, const struct request_head *head)
         c->probe_fields = request_head_credentials(head);
     if (c->request.kind == REQUEST_MODELS)
         c->credentials = request_head_credentials(head);
+    exchange_join_turns(c, router_key_name(c), head);
     c->reads_ahead = c->request.chat && !c->x->args.affinity;
     c->progress_us = c->x->now_us;
     exchange_enter(c, ROUTING);

@@ -3,6 +3,8 @@
 
 #include <errno.h>
 
+#include "base/macros.h"
+
 #define SUSPICION_US (10 * CLOCK_SECOND)
 #define SPREAD_US (30 * CLOCK_SECOND)
 #define SHARE_MIN 4u /* servers batch at least so many requests */
@@ -24,9 +26,13 @@ int exchange_connect(struct exchange *c)
                                         .client = c->x->args.affinity ? c->session : 0,
                                         .conversation = c->conversation.found,
                                         .has_body = c->request.has_body,
+                                        .takes_turns = c->user != NULL,
                                         .tests = c->request.kind == REQUEST_ORDINARY,
                                         .exact = c->x->args.model && c->request.has_body };
-    return exchange_begin_relaying(c, balancer_connect(&c->x->balancer, &request, &c->serial));
+    int fd = balancer_connect(&c->x->balancer, &request, &c->serial);
+    if (fd < 0 && fd != -EAGAIN) /* a full backlog says nothing about turns */
+        c->x->turns.crowded = fd == -EBUSY;
+    return exchange_begin_relaying(c, fd);
 }
 
 int exchange_connect_to(struct exchange *c, uint64_t serial)
@@ -35,10 +41,18 @@ int exchange_connect_to(struct exchange *c, uint64_t serial)
     return exchange_begin_relaying(c, balancer_connect_to(&c->x->balancer, serial));
 }
 
+static bool waits_for_turn(const struct exchange *c)
+{
+    return c->user && c->x->turns.crowded;
+}
+
 const char *exchange_hold_ends(const struct exchange *c)
 {
     const struct exchanges *x = c->x;
-    int64_t until_us = c->held_since_us + x->limits.hold_us;
+    int64_t since_us = MAX_OF(c->held_since_us, c->user ? x->turns.crowded_us : 0);
+    int64_t until_us = since_us + x->limits.hold_us;
+    if (waits_for_turn(c))
+        return NULL;
     if (x->stopping)
         return "The endpoint is shutting down";
     if (x->now_us >= until_us)
@@ -55,7 +69,8 @@ static void hold(struct exchange *c)
     struct exchanges *x = c->x;
     c->held_since_us = x->now_us;
     exchange_enter(c, HELD); /* even if it is refused, it ends the idle time */
-    const char *why = x->status.held + x->suspects_held > x->limits.held
+    unsigned without_replica = x->status.held + x->suspects_held - exchanges_count_waiting(x);
+    const char *why = !waits_for_turn(c) && without_replica > x->limits.held
                           ? "Too many requests are waiting for a replica"
                           : exchange_hold_ends(c);
     if (why)
@@ -87,10 +102,12 @@ static bool waits_for_other_replicas(struct exchanges *x, const struct exchange 
     return x->status.open >= ready * x->share;
 }
 
-/* A new request does not pass those that are held for their share. */
+/* A new request does not pass those that are held for their turn or their share. */
 static bool must_queue(const struct exchange *c)
 {
     const struct exchanges *x = c->x;
+    if (x->turns.crowded)
+        return c->user != NULL;
     return c->request.kind == REQUEST_ORDINARY && x->status.held &&
            x->status.held < x->limits.held && x->now_us < x->spread_until_us && !x->stopping;
 }
@@ -137,7 +154,12 @@ void exchanges_retry_held(struct exchanges *x)
         x->spread_until_us = x->now_us + SPREAD_US;
         x->share = SHARE_MIN;
     }
-    for (struct exchange *c; (c = TAILQ_FIRST(&x->held));)
+    struct exchange *c;
+    while ((c = exchanges_next_held(x)))
         if (waits_for_other_replicas(x, c) || exchange_connect(c) < 0)
             break;
+    if (c && x->turns.crowded)
+        x->turns.crowded_us = x->now_us;
+    if (c && waits_for_turn(c))
+        exchanges_ask_capacity(x, c);
 }

@@ -124,15 +124,29 @@ enum request_kind request_kind_of(const char *target)
 }
 
 /* By the end of the path, because servers have these under several prefixes. */
+static bool path_has_end(const char *target, const char *const *ends, size_t count)
+{
+    size_t len = strcspn(target, "?");
+    for (size_t i = 0; i < count; i++)
+        if (len >= strlen(ends[i]) && text_starts(target + len - strlen(ends[i]), ends[i]))
+            return true;
+    return false;
+}
+
 static bool is_chat_path(const char *target)
 {
     static const char *const ends[] = { "/chat/completions", "/messages", "/responses",
                                         "/api/chat" };
-    size_t len = strcspn(target, "?");
-    for (size_t i = 0; i < ARRAY_LEN(ends); i++)
-        if (len >= strlen(ends[i]) && text_starts(target + len - strlen(ends[i]), ends[i]))
-            return true;
-    return false;
+    return path_has_end(target, ends, ARRAY_LEN(ends));
+}
+
+static bool is_inference_path(const char *target)
+{
+    static const char *const ends[] = { "/completions",    "/completion",  "/generate", "/infill",
+                                        "/embeddings",     "/embedding",   "/embed",    "/rerank",
+                                        "/reranking",      "/score",       "/classify", "/pooling",
+                                        "/transcriptions", "/translations" };
+    return is_chat_path(target) || path_has_end(target, ends, ARRAY_LEN(ends));
 }
 
 static bool connection_names(const struct request_head *head, const char *word)
@@ -241,6 +255,7 @@ unsigned request_head_check(const struct request_head *head, struct request *ret
     request.auxiliary = strstr(head->target, "tokenize") || strstr(head->target, "/count_tokens") ||
                         text_starts(head->target, "/api/show");
     request.chat = request.has_body && is_chat_path(head->target);
+    request.infers = request.has_body && is_inference_path(head->target);
     request.upgrade = !request.has_body && wants_upgrade(head);
     request.only_reads = !request.has_body && !request.upgrade &&
                          (request.head_only || text_same(head->method, "GET"));

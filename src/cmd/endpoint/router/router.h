@@ -56,6 +56,8 @@ extern const struct request_reader_ops router_reader_ops;
 void router_prepare_request(struct exchange *c);
 /* When the outcome is known: before the exchange starts flushing, or is closed. */
 void router_count(struct exchange *c);
+/* The name of the key that admitted the request, or "". */
+const char *router_key_name(const struct exchange *c);
 /* Before the exchange is freed. */
 void router_release(struct exchange *c);
 

@@ -55,6 +55,11 @@ void router_release(struct exchange *c)
     free(take_ptr(c->routing));
 }
 
+const char *router_key_name(const struct exchange *c)
+{
+    return c->routing ? c->routing->key : "";
+}
+
 void router_count(struct exchange *c)
 {
     struct routing *w = c->routing;

@@ -1,0 +1,67 @@
+#include "host/tcp/tcp_peer.h"
+
+#include <netinet/in.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include <linux/inet_diag.h>
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
+
+#include "base/cleanup.h"
+
+union ip_address {
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+};
+
+static void copy_end(const union ip_address *end, __be32 address[4], __be16 *port)
+{
+    if (end->any.sa_family == AF_INET) {
+        address[0] = end->v4.sin_addr.s_addr;
+        *port = end->v4.sin_port;
+    } else {
+        memcpy(address, &end->v6.sin6_addr, sizeof end->v6.sin6_addr);
+        *port = end->v6.sin6_port;
+    }
+}
+
+/* The peer's socket has the same two ends as ours, exchanged. */
+static bool describe_peer(int fd, struct inet_diag_req_v2 *request)
+{
+    union ip_address ours = { .v6 = { 0 } }, theirs = { .v6 = { 0 } };
+    if (getsockname(fd, &ours.any, &(socklen_t){ sizeof ours }) < 0 ||
+        getpeername(fd, &theirs.any, &(socklen_t){ sizeof theirs }) < 0)
+        return false;
+    request->sdiag_family = (__u8)ours.any.sa_family;
+    request->sdiag_protocol = IPPROTO_TCP;
+    request->id.idiag_cookie[0] = request->id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
+    copy_end(&theirs, request->id.idiag_src, &request->id.idiag_sport);
+    copy_end(&ours, request->id.idiag_dst, &request->id.idiag_dport);
+    return true;
+}
+
+bool tcp_peer_uid(int fd, uid_t *ret_uid)
+{
+    struct {
+        struct nlmsghdr head;
+        struct inet_diag_req_v2 body;
+    } request = { .head = { .nlmsg_len = sizeof request,
+                            .nlmsg_type = SOCK_DIAG_BY_FAMILY,
+                            .nlmsg_flags = NLM_F_REQUEST } };
+    struct {
+        struct nlmsghdr head;
+        struct inet_diag_msg body;
+    } reply;
+    auto_close int diag = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    if (diag < 0 || !describe_peer(fd, &request.body) ||
+        send(diag, &request, sizeof request, 0) < 0)
+        return false;
+    /* The kernel has replied before send returns. The attributes after the body are cut off. */
+    if (recv(diag, &reply, sizeof reply, MSG_DONTWAIT) != sizeof reply ||
+        reply.head.nlmsg_type != SOCK_DIAG_BY_FAMILY)
+        return false;
+    *ret_uid = reply.body.idiag_uid;
+    return true;
+}
