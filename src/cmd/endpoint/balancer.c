@@ -17,6 +17,8 @@
 
 void balancer_done(struct balancer *b)
 {
+    for (size_t i = 0; i < b->count; i++)
+        failure_probe_done(&b->replicas[i].probe);
     free(b->replicas);
     affinity_done(&b->affinity);
     *b = (struct balancer){ 0 };
@@ -65,19 +67,21 @@ bool balancer_refresh(struct balancer *b)
         b->ready += replica.link != 0;
         if (replica.link || replica.open)
             b->replicas[kept++] = replica;
+        else
+            failure_probe_done(&replica.probe);
     }
     b->count = kept;
     return added;
 }
 
-static bool is_failing(const struct balancer_replica *r)
+bool balancer_is_failing(const struct balancer_replica *r)
 {
     return r->failures >= FAILING_AFTER;
 }
 
 static bool is_avoided(const struct balancer_replica *r, const struct balancer_request *request)
 {
-    return is_failing(r) &&
+    return balancer_is_failing(r) &&
            (!request->tests || request->now_us - r->avoided_since_us < r->avoided_for_us);
 }
 
@@ -209,7 +213,7 @@ int balancer_connect(struct balancer *b, const struct balancer_request *request,
             fd = -EAGAIN; /* after the next refresh */
         }
         if (fd >= 0) {
-            if (is_failing(r) && !is_avoided(r, request))
+            if (balancer_is_failing(r) && !is_avoided(r, request))
                 begin_trial(r, request->now_us);
             if (request->client)
                 affinity_set(&b->affinity, request->client, r->serial, request->now_us);
@@ -235,6 +239,12 @@ int balancer_connect_to(struct balancer *b, uint64_t serial)
     return fd;
 }
 
+static void end_failures(struct balancer_replica *r)
+{
+    r->failures = 0;
+    failure_probe_acquit(&r->probe);
+}
+
 void balancer_release(struct balancer *b, uint64_t serial, uint64_t client,
                       enum balancer_outcome outcome, int64_t now_us)
 {
@@ -243,17 +253,22 @@ void balancer_release(struct balancer *b, uint64_t serial, uint64_t client,
         return;
     r->open--;
     r->used = r->used || outcome == BALANCER_SERVED_BODY;
-    if (outcome == BALANCER_SERVED || outcome == BALANCER_SERVED_BODY)
-        r->failures = 0;
-    if (outcome != BALANCER_FAILED)
+    if (outcome == BALANCER_SERVED || outcome == BALANCER_SERVED_BODY) {
+        r->served_total++;
+        end_failures(r);
+    }
+    if (outcome != BALANCER_FAILED && outcome != BALANCER_FULL)
         return;
+    r->failed_total++;
+    r->only_full = outcome == BALANCER_FULL && (!r->failures || r->only_full);
+    r->probe.wanted = r->probe.wanted || outcome == BALANCER_FAILED;
     r->failed_us = now_us;
     r->failed_client = !r->failures || r->failed_client == client ? client : 0;
     if (++r->failures == FAILING_AFTER) {
         r->avoided_since_us = now_us;
         r->avoided_for_us = AVOID_FIRST_US;
     }
-    if (client && is_failing(r) && affinity_get(&b->affinity, client, now_us) == serial)
+    if (client && balancer_is_failing(r) && affinity_get(&b->affinity, client, now_us) == serial)
         affinity_set(&b->affinity, client, 0, now_us);
 }
 
@@ -269,20 +284,41 @@ void balancer_release_conversation(struct balancer *b, const struct conversation
         entry->serial = 0;
 }
 
+static bool failures_prove_little(const struct balancer_replica *r)
+{
+    return (r->failed_client || r->only_full) && !r->probe.failures;
+}
+
+static void report_outcomes(const struct balancer_replica *r, struct endpoint_status *status)
+{
+    if (r->served_total)
+        endpoint_flows_add(status->served, r->serial, r->served_total);
+    if (r->failed_total)
+        endpoint_flows_add(status->failed, r->serial, r->failed_total);
+    if (!balancer_is_failing(r))
+        return;
+    endpoint_flows_add(status->failing, r->serial, r->failures);
+    if (failures_prove_little(r))
+        endpoint_flows_add(status->one_client, r->serial, 1);
+    if (r->probe.failures)
+        endpoint_flows_add(status->probe_failures, r->serial, r->probe.failures);
+}
+
 void balancer_report(struct balancer *b, int64_t now_us, struct endpoint_status *status)
 {
     memset(status->failing, 0, sizeof status->failing);
     memset(status->used, 0, sizeof status->used);
     memset(status->one_client, 0, sizeof status->one_client);
+    memset(status->probe_failures, 0, sizeof status->probe_failures);
+    memset(status->served, 0, sizeof status->served);
+    memset(status->failed, 0, sizeof status->failed);
     memset(status->silent, 0, sizeof status->silent);
     for (size_t i = 0; i < b->count; i++) {
         struct balancer_replica *r = &b->replicas[i];
         if (now_us - r->failed_us >= FORGET_AFTER_US)
-            r->failures = 0;
-        if (r->link && is_failing(r))
-            endpoint_flows_add(status->failing, r->serial, r->failures);
-        if (r->link && is_failing(r) && r->failed_client)
-            endpoint_flows_add(status->one_client, r->serial, 1);
+            end_failures(r);
+        if (r->link)
+            report_outcomes(r, status);
         for (size_t k = 0; k < ENDPOINT_SILENCES; k++)
             if (r->silence.since_us[k])
                 endpoint_flows_add(status->silent[k], r->serial,

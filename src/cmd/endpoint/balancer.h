@@ -21,6 +21,7 @@
 #include "cmd/endpoint/affinity.h"
 #include "cmd/endpoint/capacity.h"
 #include "cmd/endpoint/conversation.h"
+#include "cmd/endpoint/failure_probe.h"
 #include "cmd/endpoint/silence.h"
 #include "host/servicedir/servicedir.h"
 
@@ -34,6 +35,9 @@ struct balancer_replica {
     unsigned failures;      /* requests in a row */
     int64_t failed_us;      /* the last of them */
     uint64_t failed_client; /* who sent them all; 0: several clients */
+    bool only_full;         /* all of them got 503 */
+    uint32_t served_total, failed_total;
+    struct failure_probe probe;
     struct silence silence;
     struct capacity capacity; /* kept by the caller */
     int64_t avoided_since_us, avoided_for_us;
@@ -45,6 +49,7 @@ enum balancer_outcome {
     BALANCER_SERVED,
     BALANCER_SERVED_BODY, /* the same, for a request with a body */
     BALANCER_FAILED,
+    BALANCER_FULL, /* 503: a failure, which a working server can have too */
 };
 
 struct balancer_request {
@@ -70,6 +75,9 @@ struct balancer {
 void balancer_done(struct balancer *b);
 /* Never NULL for a replica with an open request. Valid until one is added or the links are read. */
 struct balancer_replica *balancer_find(const struct balancer *b, uint64_t serial);
+
+/* Its last three requests have failed. */
+bool balancer_is_failing(const struct balancer_replica *r);
 
 /* Reads the links. Returns true if one points to a replica that had none. */
 bool balancer_refresh(struct balancer *b);

@@ -182,18 +182,26 @@ static bool status_is_urgent(const struct endpoint *p)
            (now->held && !old->held);
 }
 
+static bool lists_differ(const struct endpoint_status *a, const struct endpoint_status *b)
+{
+    return memcmp(a->silent, b->silent, sizeof a->silent) != 0 ||
+           memcmp(a->failing, b->failing, sizeof a->failing) != 0 ||
+           memcmp(a->one_client, b->one_client, sizeof a->one_client) != 0 ||
+           memcmp(a->probe_failures, b->probe_failures, sizeof a->probe_failures) != 0 ||
+           memcmp(a->served, b->served, sizeof a->served) != 0 ||
+           memcmp(a->failed, b->failed, sizeof a->failed) != 0 ||
+           memcmp(a->used, b->used, sizeof a->used) != 0;
+}
+
 /* A stopping endpoint writes none, because the file may already be its successor's. */
 static bool status_is_stale(const struct endpoint *p)
 {
     const struct endpoint_status *now = &p->x.status, *old = &p->written;
-    return !p->x.stopping &&
-           (status_is_urgent(p) || now->open != old->open || now->held != old->held ||
-            now->idle_since_us != old->idle_since_us || now->requests != old->requests ||
-            now->waiting != old->waiting || now->turns != old->turns ||
-            now->refused != old->refused || !text_same(now->error, old->error) ||
-            memcmp(now->silent, old->silent, sizeof now->silent) != 0 ||
-            memcmp(now->failing, old->failing, sizeof now->failing) != 0 ||
-            memcmp(now->used, old->used, sizeof now->used) != 0);
+    return !p->x.stopping && (status_is_urgent(p) || now->open != old->open ||
+                              now->held != old->held || now->idle_since_us != old->idle_since_us ||
+                              now->requests != old->requests || now->waiting != old->waiting ||
+                              now->turns != old->turns || now->refused != old->refused ||
+                              !text_same(now->error, old->error) || lists_differ(now, old));
 }
 
 static void write_status(struct endpoint *p)

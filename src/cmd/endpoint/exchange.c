@@ -83,14 +83,22 @@ void exchange_clear_suspicion(struct exchange *c)
     tally(c, 1, c->stage);
 }
 
+bool exchange_has_failed(const struct exchange *c)
+{
+    unsigned status = c->response.status;
+    return c->replica_failed || (status >= 500 && status != 501 && status != 503);
+}
+
 /* A broken server may still pass its health checks, reject bad requests, and lack a feature (501). */
 static enum balancer_outcome outcome_of(const struct exchange *c)
 {
     unsigned status = c->response.status;
     if (c->request.kind != REQUEST_ORDINARY)
         return BALANCER_UNKNOWN;
-    if (c->replica_failed || (status >= 500 && status != 501))
+    if (exchange_has_failed(c))
         return BALANCER_FAILED;
+    if (status == 503)
+        return BALANCER_FULL;
     if (status <= 100 || status >= 400)
         return BALANCER_UNKNOWN;
     return c->request.has_body ? BALANCER_SERVED_BODY : BALANCER_SERVED;
@@ -107,7 +115,9 @@ void exchange_enter(struct exchange *c, enum stage stage)
         if (c->asks_capacity)
             exchange_end_question(c);
         balancer_release(&c->x->balancer, c->serial, c->session, outcome_of(c), c->x->now_us);
-        bool unserved = outcome_of(c) == BALANCER_FAILED || c->response.status == 429;
+        exchange_note_outcome(c, outcome_of(c));
+        bool unserved = outcome_of(c) == BALANCER_FAILED || outcome_of(c) == BALANCER_FULL ||
+                        c->response.status == 429;
         balancer_release_conversation(&c->x->balancer, &c->conversation.found, unserved,
                                       c->x->now_us);
     }

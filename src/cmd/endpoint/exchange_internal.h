@@ -20,7 +20,12 @@ enum stage {
     CLOSED,    /* freed once the reader has ended */
 };
 
-enum trial { TRIAL_NONE, TRIAL_PROBE, TRIAL_KEPT }; /* see silence.h */
+enum trial {
+    TRIAL_NONE,
+    TRIAL_PROBE, /* see silence.h */
+    TRIAL_KEPT,
+    TRIAL_FAILURES, /* see failure_probe.h; for a silence, it counts like the other probe */
+};
 
 struct peer {
     struct exchange *exchange;
@@ -78,6 +83,8 @@ void exchange_schedule(struct exchange *c);
 bool exchange_is_unanswered(const struct exchange *c);
 /* The server has refused its credentials. */
 bool exchange_is_rejected(const struct exchange *c);
+/* The replica broke its connection or reported an error. 501 and 503 are not errors of its own. */
+bool exchange_has_failed(const struct exchange *c);
 /* Keeps the counts and the list of held requests, and closes what the stage does not need. */
 void exchange_enter(struct exchange *c, enum stage stage);
 /* From now on, it is in the status. */
@@ -181,12 +188,14 @@ void exchange_scrape_read(struct exchange *c, const char *data, size_t len);
 void exchange_scrape_expire(struct exchange *c);
 void scrape_free(struct scrape *s);
 
-/* ---- exchange_silence.c: replicas that answer nobody ---- */
+/* ---- exchange_silence.c: replicas that answer nobody, or fail every request ---- */
 
 /* Before `replica.out` is sent. */
 void exchange_note_request(struct exchange *c);
 /* For bytes that arrive after the response's head, and with none at its end. */
 void exchange_note_response(struct exchange *c, const char *data, size_t len);
+/* When it leaves RELAYING. */
+void exchange_note_outcome(struct exchange *c, enum balancer_outcome outcome);
 /* Closes an exchange whose client has left. */
 void exchange_abandon(struct exchange *c);
 void exchanges_judge(struct exchanges *x, struct balancer_replica *r);

@@ -6,7 +6,7 @@
 
 #include "cmd/endpoint/own_responses.h"
 
-#define FETCHES_PER_REPLICA 2 /* a trial, and a question about its load */
+#define FETCHES_PER_REPLICA 3 /* two trials, and a question about its load */
 
 /* ---- the service's own check paths ---- */
 

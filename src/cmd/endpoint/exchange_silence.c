@@ -1,4 +1,7 @@
-/* Gathers what silence.h judges a replica by, and makes the trial requests that it asks for. */
+/*
+ * Gathers what silence.h judges a replica by, and makes the trial requests that it and
+ * failure_probe.h ask for.
+ */
 #include "cmd/endpoint/exchange_internal.h"
 
 #include <stdio.h>
@@ -103,7 +106,7 @@ static bool trial_is_over(const struct exchange *c, const struct balancer_replic
 
 static int64_t *oldest_of_kind(struct silence_waits *w, const struct exchange *c)
 {
-    if (c->trial == TRIAL_PROBE)
+    if (c->trial == TRIAL_PROBE || c->trial == TRIAL_FAILURES)
         return &w->probe_us;
     if (c->trial || c->deserted)
         return &w->kept_us;
@@ -149,33 +152,66 @@ static const struct exchange *oldest_request(const struct exchanges *x,
     return NULL;
 }
 
-/* With the key and the model of the oldest request that waits, or has just been abandoned. */
-static void write_probe(const struct exchanges *x, const struct balancer_replica *r,
+static bool has_probe(const struct exchanges *x)
+{
+    return strchr(x->control.probe, ' ');
+}
+
+/* `credentials` and `model` may be NULL. */
+static void write_probe(const struct exchanges *x, const char *credentials, const char *model,
                         struct text *out)
 {
-    const struct exchange *c = oldest_request(x, r);
     const char *path = x->control.probe, *json = strchr(path, ' ') + 1;
-    const char *at = c && c->probe_model ? strstr(json, MODEL) : NULL;
+    const char *at = model ? strstr(json, MODEL) : NULL;
     auto_free char *body =
-        at ? text_fmt("%.*s%s%s", (int)(at - json), json, c->probe_model, at + strlen(MODEL))
+        at ? text_fmt("%.*s%s%s", (int)(at - json), json, model, at + strlen(MODEL))
            : text_dup(json);
     text_addf(out,
               "POST %.*sHTTP/1.1\r\nHost: localhost\r\nUser-Agent: divvy-endpoint\r\n%s"
               "Content-Type: application/json\r\nContent-Length: %zu\r\n"
               "Connection: close\r\n\r\n%s",
-              (int)(json - path), path, c ? c->probe_fields : "", strlen(body), body);
+              (int)(json - path), path, credentials ? credentials : "", strlen(body), body);
+}
+
+static void judge_failures(struct exchanges *x, struct balancer_replica *r)
+{
+    bool lacks_model = strstr(x->control.probe, MODEL) && !r->probe.model;
+    bool can_probe = has_probe(x) && !lacks_model && stays(x, r);
+    if (!balancer_is_failing(r) || !can_probe || !failure_probe_begin(&r->probe, x->now_us))
+        return;
+    struct exchange *c = new_trial(x, TRIAL_FAILURES);
+    write_probe(x, r->probe.credentials, r->probe.model, &c->replica.out);
+    if (exchange_connect_to(c, r->serial) >= 0)
+        return;
+    failure_probe_end(&r->probe, PROBE_UNSENT, x->now_us);
+    exchange_close(c);
+}
+
+void exchange_note_outcome(struct exchange *c, enum balancer_outcome outcome)
+{
+    struct balancer_replica *r = balancer_find(&c->x->balancer, c->serial);
+    bool failed = exchange_has_failed(c) && balancer_is_failing(r);
+    if (c->trial == TRIAL_FAILURES)
+        failure_probe_end(&r->probe, failed ? PROBE_FAILED : PROBE_NOT_FAILED, c->x->now_us);
+    else if (outcome == BALANCER_SERVED_BODY && c->request.generates)
+        failure_probe_imitate(&r->probe, c->probe_fields, c->probe_model);
+    else if (outcome == BALANCER_FAILED && c->probe_fields && !r->probe.model)
+        failure_probe_imitate(&r->probe, c->probe_fields, NULL); /* the server took its key */
 }
 
 void exchanges_judge(struct exchanges *x, struct balancer_replica *r)
 {
     struct silence_waits w = gather_waits(x, r);
+    judge_failures(x, r);
     if (!silence_judge(&r->silence, &w, x->now_us))
         return;
-    bool has_probe = strchr(x->control.probe, ' ');
-    if (!has_probe || !stays(x, r))
+    if (!has_probe(x) || !stays(x, r))
         return;
+    /* With the key and the model of the oldest request that waits, or has just been abandoned. */
+    const struct exchange *oldest = oldest_request(x, r);
     struct exchange *c = new_trial(x, TRIAL_PROBE);
-    write_probe(x, r, &c->replica.out);
+    write_probe(x, oldest ? oldest->probe_fields : NULL, oldest ? oldest->probe_model : NULL,
+                &c->replica.out);
     if (exchange_connect_to(c, r->serial) < 0)
         exchange_close(c);
     else if (!w.kept_us) /* the client's next request can come before the next tick */

@@ -140,13 +140,18 @@ static bool is_chat_path(const char *target)
     return path_has_end(target, ends, ARRAY_LEN(ends));
 }
 
+static bool is_generation_path(const char *target)
+{
+    static const char *const ends[] = { "/completions", "/completion", "/generate", "/infill" };
+    return is_chat_path(target) || path_has_end(target, ends, ARRAY_LEN(ends));
+}
+
 static bool is_inference_path(const char *target)
 {
-    static const char *const ends[] = { "/completions",    "/completion",  "/generate", "/infill",
-                                        "/embeddings",     "/embedding",   "/embed",    "/rerank",
+    static const char *const ends[] = { "/embeddings",     "/embedding",   "/embed",    "/rerank",
                                         "/reranking",      "/score",       "/classify", "/pooling",
                                         "/transcriptions", "/translations" };
-    return is_chat_path(target) || path_has_end(target, ends, ARRAY_LEN(ends));
+    return is_generation_path(target) || path_has_end(target, ends, ARRAY_LEN(ends));
 }
 
 static bool connection_names(const struct request_head *head, const char *word)
@@ -255,6 +260,7 @@ unsigned request_head_check(const struct request_head *head, struct request *ret
     request.auxiliary = strstr(head->target, "tokenize") || strstr(head->target, "/count_tokens") ||
                         text_starts(head->target, "/api/show");
     request.chat = request.has_body && is_chat_path(head->target);
+    request.generates = request.has_body && is_generation_path(head->target);
     request.infers = request.has_body && is_inference_path(head->target);
     request.upgrade = !request.has_body && wants_upgrade(head);
     request.only_reads = !request.has_body && !request.upgrade &&

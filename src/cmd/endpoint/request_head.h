@@ -50,6 +50,7 @@ struct request {
     bool has_body;
     bool auxiliary;  /* servers answer this POST without their engine */
     bool chat;       /* its body may have the messages of a conversation */
+    bool generates;  /* it asks for text, as a service's probe does */
     bool infers;     /* it is known to run the model, unlike one that cancels or manages */
     bool only_reads; /* GET or HEAD, without a body or an upgrade */
     bool upgrade;    /* it asks for another protocol */
