@@ -280,7 +280,9 @@ static int create_directories(struct service *s, const struct replica *r, struct
         code = service_write_routes(s, e);
     if (code == 0)
         code = open_dir(s, &dir, e);
-    return code < 0 ? code : endpoint_dir_prepare(dir, owner->uid, e);
+    if (code == 0)
+        code = endpoint_dir_prepare(dir, owner->uid, e);
+    return code < 0 ? code : service_restore_models(s, dir, e);
 }
 
 void services_prepare_launch(struct job *j)

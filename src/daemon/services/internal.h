@@ -112,6 +112,7 @@ struct service {
     struct endpoint_control control; /* as last written */
     struct endpoint_status reported; /* its last status */
     int64_t failed_us;               /* when `failing` last changed */
+    int64_t next_keep_models_us;
     struct service_outlook outlook;
     struct service_spreading spreading;
     bool yields, holds_back; /* as in service_goal */
@@ -287,6 +288,15 @@ void service_sync_files(struct service *s);
 const char *service_probe(const struct service *s);
 /* The replica, of any service, for whose loading the placed job has to wait; 0: none. */
 uint64_t replica_load_blocker(const struct job *j, const struct replica_runtime *run);
+
+/* ---- kept_models.c ---- */
+
+/* After a change in the endpoint's directory. `dir` is the service's. */
+void service_keep_models(struct service *s, int dir, int64_t now_us);
+/* Before an endpoint starts. */
+int service_restore_models(const struct service *s, int dir, struct err *e);
+/* When the service is deleted. */
+void service_forget_models(const struct service *s);
 
 /* ---- routes.c ---- */
 

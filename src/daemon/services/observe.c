@@ -83,6 +83,7 @@ static void read_endpoint(struct service *s, struct replica_runtime *run, int64_
     if (r < 0)
         return;
     s->endpoint_silent = false;
+    service_keep_models(s, dir, now_us);
     run->status.loaded = status.listening;
     run->status.ready.passes = REPLICA_PASSES;
     text_fit(run->status.error, sizeof run->status.error, status.listening ? "" : status.error);

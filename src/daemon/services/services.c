@@ -57,6 +57,7 @@ static void delete_service(struct daemon *d, size_t at)
     struct service *s = t->all[at];
     if (servicedir_remove(s->dir, &e) < 0)
         log_line(LOG_WARN, "service %s: %s", s->spec.name, e.text);
+    service_forget_models(s);
     if (store_drop_service(d->store, s->spec.name, &e) < 0)
         log_line(LOG_ERROR, "service %s: %s", s->spec.name, e.text);
     service_announce(s, "removed", "removed");

@@ -1,6 +1,7 @@
 servicedir = static_library('servicedir',
   'endpoint_files.c',
   'endpoint_routes.c',
+  'model_lists.c',
   'replica_args.c',
   'replica_secrets.c',
   'replica_status.c',
