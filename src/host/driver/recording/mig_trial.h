@@ -3,7 +3,8 @@
  *
  * It enables MIG while divvyd monitors the GPU, and if that is refused, once more without divvyd.
  * It creates and destroys the full-size slice, and disables MIG. At each stage, it notes what a CUDA
- * program sees and keeps open. divvy-verify(1) describes the result.
+ * program sees and keeps open: without MIG, without slices, with the full-size slice, and with a
+ * slice that the program may not read. The last case is null on a kernel without Landlock.
  */
 #ifndef DIVVY_HOST_DRIVER_RECORDING_MIG_TRIAL_H
 #define DIVVY_HOST_DRIVER_RECORDING_MIG_TRIAL_H

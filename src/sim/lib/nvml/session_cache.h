@@ -11,6 +11,22 @@
  *
  * Without SIM_FAITHFUL nothing is remembered, and each query describes the view's current state.
  * All functions are thread-safe.
+ *
+ * SIM_FAITHFUL follows NVIDIA's 535, 550 and 555 in these points too; later drivers behave like 555:
+ * - The attributes and the name of a MIG device stay current.
+ * - A session still finds an instance by its ID after another process has destroyed it. Most
+ *   queries about that instance return NVML_ERROR_NO_PERMISSION.
+ * - A MIG device keeps its index within a session, so the indexes can have gaps, and can exceed the
+ *   maximum number of MIG devices.
+ * - A session must query the compute profiles of a GPU instance, or look for a compute instance by
+ *   its ID, before it can create or list compute instances there.
+ * - On 550 and 555 only, version 3 of a GPU instance profile has an empty name.
+ * - The names of MIG devices and compute profiles lack the suffix +me.
+ * - A MIG device does not answer most queries about its GPU, such as the PCI address.
+ * - Only the owner and root can list GPU instances, placements and remaining capacities. On a GPU
+ *   without instances, everyone gets an empty list, even with MIG mode disabled.
+ * - On an H100 and similar models, a compute instance of three slices takes four slots.
+ * - CUDA numbers the GPUs that have slices last (sim/lib/cuda/visible_devices.h).
  */
 #ifndef DIVVY_SIM_LIB_NVML_SESSION_CACHE_H
 #define DIVVY_SIM_LIB_NVML_SESSION_CACHE_H
