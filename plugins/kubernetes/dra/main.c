@@ -31,7 +31,7 @@ static const struct argp_option options[] = {
     { "api-server", OPT_SERVER, "URL", 0,
       "Use kubectl proxy at URL instead, such as http://127.0.0.1:8001", 0 },
     { "root", OPT_ROOT, "DIR", 0, "Use the private Divvy instance in DIR (default: /)", 0 },
-    { "evict-sick", OPT_EVICT, NULL, 0, "Evict pods whose slice or GPU is unhealthy or lost", 0 },
+    { "evict-sick", OPT_EVICT, NULL, 0, "Evict pods whose slice or GPU is sick or lost", 0 },
     { "device-classes", OPT_CLASSES, NULL, 0,
       "Print the DeviceClasses for kubectl apply -f -, and exit", 0 },
     { "verbose", 'v', NULL, 0, "Log more detail", 0 },

@@ -79,7 +79,7 @@ static void add_subcommands(struct text *t, bool all)
     text_add(t, "'divvy SUBCOMMAND --help' lists its options; 'man divvy' has the details.\n");
     if (all)
         text_add(t, "Exit status: 0 success, 1 refused or failed, 2 usage, 3 divvyd unreachable,\n"
-                    "4 no such job or GPU, 5 permission denied, 10 to 15 see man 5 layout.\n"
+                    "4 no such job or GPU, 5 permission denied, 10 to 17 by subcommand.\n"
                     "run and wait exit with the job's status.\n");
 }
 

@@ -70,7 +70,7 @@ static const struct argp_option up_options[] = {
     { "s", OPT_SEED, "N", OPTION_HIDDEN, NULL, 0 }, /* abbreviations older than --server */
     { "se", OPT_SEED, "N", OPTION_HIDDEN, NULL, 0 },
     { "server", OPT_SERVER, "NAME", 0,
-      "a reference server instead of GPU models: hgx, lab, rented or unified", 0 },
+      "a reference server instead of GPU models: hgx, lab, desk, rented or unified", 0 },
     { "bundle", OPT_BUNDLE, "FILE", 0, "the machine of a support bundle instead of GPU models", 0 },
     { "with", OPT_WITH, "LIST", 0,
       "host features, separated by commas: drm, wsl2, no-iommu, no-sriov, idle-load, "

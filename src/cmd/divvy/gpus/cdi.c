@@ -15,8 +15,9 @@ struct cdi_call {
 
 static const char doc[] =
     "Describe GPUs and slices in a Container Device Interface (CDI " CDI_VERSION
-    ") specification, for podman, docker, containerd and CRI-O.\vEach device has two names: its "
-    "address, in CDI syntax, and its UUID. For a GPU with MIG enabled, only the slices are listed. "
+    ") specification, for podman, docker, containerd and CRI-O.\vEach device has three names: "
+    "its address in CDI syntax, its UUID, and its index, such as 1 or 0:2. For a GPU with MIG "
+    "enabled, only the slices are listed. "
     "The specification names the driver's device nodes and files; it grants no permission to open "
     "them. With 'cdi: on' in divvy.yaml, divvyd keeps a specification up to date.\n\n  divvy cdi "
     "--output /etc/cdi/divvy.json\n  podman run --device " CDI_KIND

@@ -11,7 +11,7 @@
 #define ACTIVE (1u << JOB_STARTING | 1u << JOB_RUNNING | 1u << JOB_ENDING)
 
 static const char doc[] = "Stop your personal queue. Running jobs continue, and are listed. "
-                          "Pending jobs wait until you start it again.";
+                          "Waiting jobs stay until you start it again.";
 
 /* `divvy logs` needs the daemon, so the file is named while that still runs. */
 static void add_running_job(struct client *c, const struct job_view *j, struct text *t)
