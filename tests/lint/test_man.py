@@ -13,7 +13,7 @@ COMMON_OPTIONS = ("root", "json", "help", "help-all", "usage")
 OPTIONAL = {
     "divvy-exporter.8": ("src/divvy-exporter", "gnutls or libcrypt"),
     "divvy-device-plugin.8": ("plugins/kubernetes/divvy-device-plugin", "nghttp2 or protobuf-c"),
-    "divvy-dra-driver.8": ("plugins/kubernetes/divvy-dra-driver", "libcurl, nghttp2 or protobuf-c"),
+    "divvy-dra-driver.8": ("plugins/kubernetes/dra/divvy-dra-driver", "libcurl, nghttp2 or protobuf-c"),
 }
 
 
@@ -28,7 +28,7 @@ def test_page_formats_without_warnings(page):
 
 @pytest.mark.skipif(not shutil.which("groff"), reason="groff is not here")
 @pytest.mark.parametrize("page, lines", [
-    ("divvy.1", ("10 to 15",)),
+    ("divvy.1", ("10 to 17",)),
     ("divvy-submit.1", ("-G, --gpus N N whole GPUs", "--signal SIGNAL[@TIME]", "‘trap : USR1’")),
     ("divvy.yaml.5", ('guests: {users: ["*"], members_only: yes',)),
 ])
@@ -96,16 +96,21 @@ def subcommands():
 def test_every_subcommand_has_a_page_that_the_overview_lists():
     overview = (MAN / "divvy.1").read_text()
     assert [name for name in subcommands() if not (MAN / f"divvy-{name}.1").exists()] == []
-    assert [name for name in subcommands() if f".It Xr divvy-{name} 1" not in overview] == []
+    assert [name for name in subcommands() if f"Xr divvy-{name} 1" not in overview] == []
 
 
 def test_every_long_option_is_on_the_page_of_its_subcommand():
+    """This reads the help in another way than scripts/man-pages, and so finds the rows that it overlooks."""
     missing = []
-    for name in subcommands():
-        options = re.findall(r"^ {2,8}(?:-\w, )?--([a-z][\w-]*)", help_text(name), re.M)
-        documented = [*re.findall(r"\bFl -([\w-]+)", (MAN / f"divvy-{name}.1").read_text()), *COMMON_OPTIONS]
-        assert options or name == "help", name
-        missing += [f"{name} --{option}" for option in options if option not in documented]
+    for name in set(subcommands()) - {"help"}:
+        page = (MAN / f"divvy-{name}.1").read_text()
+        assert re.findall(r'^\.\\" BEGIN (.*) \(', page, re.M) == [f"usage of divvy {name}", f"options of divvy {name}"]
+        verbs = re.findall(r"^\.Nm divvy \S+ (\S+)$", page, re.M)
+        text = help_text(name) + "".join(help_text(name, verb) for verb in verbs)
+        options = set(re.findall(r"^ {2,8}(?:-\w, )?--([a-z][\w-]*)", text, re.M))
+        documented = re.findall(r"(?:\bFl |, -)-([\w-]+)", page)
+        assert options, name
+        missing += [f"{name} --{option}" for option in options - {*documented, *COMMON_OPTIONS}]
     assert missing == []
 
 

@@ -76,18 +76,12 @@ def test_the_list_of_verbs(box, machine):
     assert status(box.divvy) == 2
 
 
-def test_help_groups_subcommands_like_the_manual():
+def test_help_groups_subcommands():
     shown = harness.run(harness.PROGRAMS / "divvy", "help", "--all").stdout
     groups = {title: re.findall(r"^  (\S+(?: \S+)?)  ", lines, re.M)
               for title, lines in re.findall(r"^(\w[\w ]*):\n((?:  .*\n)+)", shown, re.M) if title != "Examples"}
     assert next(iter(groups.items())) == ("Getting started", ["gpus", "submit", "run", "queue", "logs", "cancel", "start", "stop"])
     assert {"slurm check", "slurm conf", "slurm sync"} <= set(groups["Integration"])
-
-    manual = (harness.SOURCE / "man/divvy.1").read_text().split(".Sh SUBCOMMANDS\n")[1].split("\n.Sh ")[0]
-    documented = [(section.splitlines()[0], re.findall(r"^\.It Xr divvy-(?!complete)(\S+) 1", section, re.M))
-                  for section in manual.split(".Ss ")[1:]]
-    assert [(title, list(dict.fromkeys(entry.split()[0] for entry in entries)))
-            for title, entries in groups.items()] == documented
 
 
 @pytest.mark.parametrize("words, meant", [

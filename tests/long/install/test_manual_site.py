@@ -50,7 +50,7 @@ def test_every_guide_and_man_page_is_on_the_site(pages):
 
 
 def test_an_option_of_a_man_page_is_separate_from_its_argument(pages):
-    assert "--env what" in re.sub("<[^>]*>", "", pages["/man/divvy-change.1.html"])
+    assert "--env WHAT" in re.sub("<[^>]*>", "", pages["/man/divvy-change.1.html"])
 
 
 def test_no_bold_text_keeps_its_asterisks(pages):
