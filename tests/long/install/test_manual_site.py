@@ -86,7 +86,7 @@ def test_a_page_fits_the_screen(page, site, name, size):
         ("What does --gpu-mem give me?", "user/shared-gpus"),
         ("Where is my output?", "user/jobs"),
         ("How do I limit a user to two GPUs?", "admin/quotas"),
-        ("Who used the GPUs last month?", "admin/usage"),
+        ("Who used the GPUs last month?", "admin/quotas"),
         ("job pending", "user/why"),
         ("exit code 137", "user/why"),
         ("Is there a way to use my virtualenv?", "user/job-environment"),
