@@ -18,6 +18,7 @@
 #include "supervise/exit_status.h"
 #include "supervise/signals/signal_delivery.h"
 #include "supervise/stops.h"
+#include "supervise/signals/forwarders.h"
 
 #define CLIENT_QUIT_US (5 * CLOCK_SECOND)
 #define OOM_CHECK_US (CLOCK_SECOND / 100) /* from the OOM event to the kernel's kill */
@@ -462,7 +463,7 @@ static void signal_task_groups(struct attempt *a, int sig, int64_t now_us)
     }
     for (size_t i = 0; i < a->spec->task_count; i++)
         if (a->tasks[i].running)
-            (void)kill(-a->tasks[i].process.pid, sig); /* it may have exited */
+            forwarders_signal_group(a->tasks[i].process.pid, sig);
 }
 
 /* If only orphans are left, another terminating signal ends their grace period. */

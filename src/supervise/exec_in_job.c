@@ -11,6 +11,7 @@
 #include "base/macros.h"
 #include "base/strv.h"
 #include "supervise/exit_status.h"
+#include "supervise/signals/forwarders.h"
 
 static struct job_exec *find_free_slot(struct job_execs *v)
 {
@@ -250,9 +251,9 @@ void job_execs_ready(struct job_execs *v, const struct pollfd *fds)
             continue;
         enum attach_event ev = attach_ready(&w->attach, &fds[i * ATTACH_FDS]);
         if (ev == ATTACH_SIGNAL_REQUESTED)
-            (void)kill(-w->process.pid, w->attach.signal); /* it may have exited */
+            forwarders_signal_group(w->process.pid, w->attach.signal);
         else if (ev == ATTACH_LOST)
-            (void)kill(-w->process.pid, SIGHUP); /* survivors are killed with the job */
+            forwarders_signal_group(w->process.pid, SIGHUP); /* the job's end kills survivors */
     }
 }
 
@@ -278,7 +279,7 @@ void job_execs_signal_steps(const struct job_execs *v, int sig)
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid && v->all[i].step)
-            (void)kill(-v->all[i].process.pid, sig); /* it may have exited */
+            forwarders_signal_group(v->all[i].process.pid, sig);
 }
 
 void job_execs_end(const struct job_execs *v)

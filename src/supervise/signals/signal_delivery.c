@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "supervise/container/podman_apptainer.h"
 #include "supervise/container/docker.h"
+#include "supervise/signals/forwarders.h"
 
 #define STATUS_BYTES 65536u
 #define COMMAND_BYTES (1u << 20)
@@ -157,7 +158,7 @@ static void signal_step_by_id(const struct job_execs *v, int64_t number, int sig
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid && v->all[i].step && v->all[i].number == number)
-            (void)kill(-v->all[i].process.pid, sig); /* it may have exited */
+            forwarders_signal_group(v->all[i].process.pid, sig);
 }
 
 /* ---- a script without steps ---- */

@@ -9,6 +9,7 @@
 #include "base/macros.h"
 #include "base/proc.h"
 #include "base/text.h"
+#include "supervise/signals/forwarders.h"
 #include "supervise/signals/signal_delivery.h"
 
 #define POLL_US (CLOCK_SECOND / 10)
@@ -24,6 +25,7 @@ struct recipient {
     bool loader;       /* a worker of a PyTorch DataLoader */
     bool handles;      /* it has a handler for the signal, and is no such worker */
     bool program;      /* it handles the signal, is no shell, and has not exited */
+    bool forwards;     /* see forwarders.h */
     bool newcomer;     /* it started after the signal */
     bool pending;      /* it is still to get the signal */
     int64_t sent_us;   /* when it got the signal */
@@ -136,6 +138,11 @@ static void classify(struct recipient *r, const struct proc_stat *st, const char
 {
     r->forked = st->forked_only || is_multiprocessing_child(r->process.pid);
     r->loader = r->forked && is_loader(st->name, status);
+    r->forwards = forwarder_passes_on(st->name, status, sig);
+    if (r->forwards && sig != SIGTERM) {
+        r->pending = false; /* the others are treated as they would be without it */
+        return;
+    }
     r->handles = !r->loader && signal_is_caught(status, sig);
     r->program = r->handles && !signal_target_is_shell(r->process.pid);
     read_pipes(r);
@@ -161,7 +168,7 @@ static bool note_recipient(void *user, pid_t pid)
 static void spare_launchers_of(const struct worker_guard *g, struct recipient *r)
 {
     for (int depth = 0; (r = step_up(g, r, &depth));) {
-        bool is_launcher = !r->handles && !signal_target_is_shell(r->process.pid);
+        bool is_launcher = !r->handles && !r->forwards && !signal_target_is_shell(r->process.pid);
         if (!is_launcher)
             continue;
         r->launcher = true;
@@ -365,8 +372,20 @@ static bool is_reader_due(const struct worker_guard *g, struct recipient *reader
     return now_us - reader->needed_us >= DRAIN_US;
 }
 
+/* Returns the parent that passes the signal on to it, or NULL. */
+static const struct recipient *forwarder_of(const struct worker_guard *g, const struct recipient *r)
+{
+    const struct recipient *parent = find(g, r->parent);
+    if (g->request.signal != SIGTERM || r->newcomer)
+        return NULL;
+    return parent && parent->forwards ? parent : NULL;
+}
+
 static bool is_due(const struct worker_guard *g, struct recipient *r, int64_t now_us)
 {
+    const struct recipient *forwarder = forwarder_of(g, r);
+    if (forwarder)
+        return !forwarder->pending;
     bool is_reader = r->needed_us != 0;
     if (is_reader && !is_reader_due(g, r, now_us))
         return false;
@@ -389,7 +408,7 @@ static void signal_due_recipients(struct worker_guard *g, int64_t now_us)
         r->pending = false;
         r->sent_us = now_us;
         r->needed_us = 0;
-        if (is_same_process(r))
+        if (!forwarder_of(g, r) && is_same_process(r))
             (void)kill(r->process.pid, g->request.signal); /* it may have exited */
     }
     g->poll_us = must_poll ? now_us + POLL_US : g->relist_us;

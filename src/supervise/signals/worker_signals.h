@@ -9,6 +9,7 @@
  * that start during a job's grace period join the recipients when a third of that is left.
  *
  * Any other signal reaches all handlers at once, and a program's other descendants at its exit.
+ * Below uv or pixi, a program gets each signal only once (forwarders.h).
  *
  * A program would also fail at its next line of output if `tee` died. The signal is therefore
  * deferred for a reader too: a process without a handler whose input is a pipe from the output of
