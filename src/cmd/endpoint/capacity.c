@@ -1,5 +1,7 @@
 #include "cmd/endpoint/capacity.h"
 
+#include <stddef.h>
+
 #include "base/clock.h"
 #include "base/macros.h"
 
