@@ -23,9 +23,7 @@ import time
 
 ALLOWED = re.compile(r"""
     DIVVY_(TEST_\w+|BUILD|SOURCE|SEED)
-    # how much to run
-  | DIVVY_(ALL_REFUSALS|CLUSTER_JOBS|KILL_PASSES|KILL_SAMPLE|MODEL_SAMPLE|SHIM_LONG|SLURM_JOBS)
-    # the inputs, programs and outputs of --peers and --long
+    # the inputs, programs and outputs of tests/peers and tests/long
   | DIVVY_(CUDA|FAILURES|IMAGE|MIG_PARTED_FILES|PEERS|PHILLY|RELEASE\w*|SCREENSHOTS|SLURM_CGROUP_V2|SLURM_ROOT)
   | JUPYTER_PROGRAMS | KUBERNETES_(PROGRAMS|VALIDATE) | LLAMA_(PYTHON|SERVER) | SLURM_CLIENTS | VLLM_PROGRAMS
     # the test runners and sanitizers

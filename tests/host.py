@@ -22,6 +22,8 @@ import pytest
 
 from hermetic import TEST_DIR
 
+FULL = bool(os.environ.get("DIVVY_TEST_FULL"))  # every case instead of a sample; see the marker `sampled`
+
 SYS_BPF = {"x86_64": 321, "aarch64": 280, "riscv64": 280, "ppc64le": 361}
 SYS_LANDLOCK_CREATE_RULESET = 444
 BPF_PROG_LOAD, BPF_PROG_TYPE_CGROUP_DEVICE = 5, 15

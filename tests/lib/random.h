@@ -26,10 +26,10 @@ static inline struct dice dice_new(uint64_t seed)
     return (struct dice){ .state = seed };
 }
 
-/* How many of `count` random cases to run: a tenth with DIVVY_MODEL_SAMPLE. */
+/* How many of `count` random cases to run: a tenth, or all with DIVVY_TEST_FULL. */
 static inline int dice_cases(int count)
 {
-    return getenv("DIVVY_MODEL_SAMPLE") ? (count + 9) / 10 : count;
+    return getenv("DIVVY_TEST_FULL") ? count : (count + 9) / 10;
 }
 
 /* splitmix64 */

@@ -1,6 +1,5 @@
 """Runs processes under the CUDA shim without divvyd, and makes CUDA and NVML calls in them."""
 import contextlib
-import os
 import re
 import select
 import struct
@@ -20,7 +19,6 @@ SIMULATOR = harness.PROGRAMS / "sim/lib"
 HELPERS = harness.BUILD / "tests/e2e"
 MOCK_UUID = "GPU-00000000-0000-0000-0000-000000000000"
 MESSAGE = struct.Struct("64s11Qq1024s")
-LONG = bool(os.environ.get("DIVVY_SHIM_LONG"))  # set by tests/long/programs/cuda
 
 # sh -c MOUNT HOLDER PROXIES CUDA NVML COMMAND...
 MOUNT = """set -e

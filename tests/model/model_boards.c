@@ -23,7 +23,7 @@
 #include "base/file.h"
 
 /* A sample has every Nth layout of a large model; all of them take minutes. */
-#define TAKE_NTH (getenv("DIVVY_MODEL_SAMPLE") ? 23u : 1u)
+#define TAKE_NTH (getenv("DIVVY_TEST_FULL") ? 1u : 23u)
 #define FAIL_NTH 4u /* inject failures into every Nth tested layout */
 
 static void sim(const char *words)

@@ -2,7 +2,6 @@
 import concurrent.futures
 import itertools
 import json
-import os
 import random
 import re
 import shutil
@@ -12,10 +11,11 @@ import pytest
 
 import harness
 from harness import until
+from host import FULL
 from node import BASICS, CGROUP_CONF, HERE, PARTITION, Node, install_plugin, require_slurm
 from probe import PROBE, capabilities, finished, gpus, seen
 
-JOBS = int(os.environ.get("DIVVY_SLURM_JOBS", 20))
+JOBS = 100 if FULL else 20
 RESTARTS = max(1, JOBS // 20)
 AS_USER = "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"
 REQUESTS = {"--slice=1g.10gb": 1, "--slice=2g.20gb": 1, "--slice=3g.40gb": 1, "--slice=4g.40gb": 1,

@@ -1,6 +1,6 @@
 """Seeded mixed jobs on the cluster of "Build a Slurm cluster", through a node reboot and a restart of slurmctld.
 
-DIVVY_CLUSTER_JOBS is the number of jobs, and DIVVY_SEED their seed. With -s or -rP, pytest shows the figures.
+DIVVY_TEST_FULL runs 200 jobs, and DIVVY_SEED is their seed. With -s or -rP, pytest shows the figures.
 """
 import contextlib
 import dataclasses
@@ -15,11 +15,11 @@ import pytest
 
 from cluster import Cluster, User
 from harness import PATIENCE, until
+from host import FULL
 from node_waits import NodeWaits
 
-COUNT = int(os.environ.get("DIVVY_CLUSTER_JOBS", 24))
+COUNT = 200 if FULL else 24  # 4 % of fewer than 200 jobs would be a matter of chance
 SEED = int(os.environ.get("DIVVY_SEED", 1))
-FULL = COUNT >= 200  # 4 % of fewer jobs would be a matter of chance
 MEDIAN_S, PAUSE_S = (6, 1.8) if FULL else (1, 0.4)
 GIB = 1 << 30
 

@@ -12,6 +12,7 @@ import re
 import pytest
 
 from harness import ENDED, SOURCE, until
+from host import FULL
 
 LIBRARY = (SOURCE / "src/host/driver/nvml_library.h").read_text()
 NVML = sorted(set(re.findall(r"\bF\((nvml\w+),", LIBRARY)))
@@ -27,7 +28,7 @@ REGRESSIONS = [("nvmlDeviceGetMinorNumber", "missing"), ("nvmlDeviceGetName", "N
                ("nvmlDeviceSetMigMode", "NO_PERMISSION"), ("nvmlDeviceGetMigMode", "NO_PERMISSION"),
                ("nvmlGpuInstanceDestroy", "NOT_SUPPORTED"), ("nvmlComputeInstanceGetInfo_v2", "missing")]
 CASES = [(function, answer) for function in NVML + CUDA for answer in ANSWERS]
-if not os.environ.get("DIVVY_ALL_REFUSALS"):
+if not FULL:
     CASES = sorted({*random.Random(SEED).sample(CASES, 12), *REGRESSIONS})
 
 CONFIG = "cards: {default: {pool: queue, mode: auto}}\nstrangers: end\nnode: {cpus: off, memory: off}\n"
@@ -130,6 +131,7 @@ def test_busy_jobs_survive_when_every_version_of_a_query_is_refused(box, family)
 
 @pytest.mark.parametrize("function, answer", CASES)
 @pytest.mark.slow
+@pytest.mark.sampled
 def test_new_jobs_run_or_name_the_refusal(box, function, answer):
     site, jobs = Site(box), []
     site.answer(f"{function}={answer}")

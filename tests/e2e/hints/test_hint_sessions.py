@@ -3,7 +3,7 @@ import pytest
 
 import shell_sessions
 
-MARKS = {"slow": pytest.mark.slow, "root": pytest.mark.root}  # spelled out, because scripts/check searches for them
+MARKS = {"slow": pytest.mark.slow, "root": pytest.mark.root}
 
 
 @pytest.mark.parametrize("session", [pytest.param(one, id=one.name, marks=[MARKS[mark] for mark in one.marks])

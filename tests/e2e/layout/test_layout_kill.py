@@ -1,11 +1,19 @@
-"""Changes without a daemon, killed at every point of every step, and run again: the same end."""
+"""Changes without a daemon, killed at every point of every step, and run again: the same end.
+
+Without DIVVY_TEST_FULL, each test kills at one pass of each point, which DIVVY_SEED draws.
+"""
 import json
+import os
+import random
 import signal
 
 import pytest
 
 import harness
+import host
 from kill_world import points
+
+pytestmark = pytest.mark.sampled
 
 POINTS = [name for name in points() if name.startswith("APPLY_")]
 RESET = 14
@@ -26,8 +34,9 @@ mig-configs:
 class Killing:
     """A command that is killed at a point, and what must hold whatever came of it."""
 
-    def __init__(self, box):
+    def __init__(self, box, name):
         self.box = box
+        self.dice = random.Random(f"{os.environ.get('DIVVY_SEED') or 1} {name}")
         self.kill = box.folder / "kill"
         self.kill.mkdir()
         self.died = set()
@@ -61,15 +70,25 @@ class Killing:
         return {piece["address"]: piece["uuid"]
                 for card in self.box.divvy.json("gpus")["cards"] for piece in card["slices"] or ()}
 
-    def everywhere(self, faults, check, every=1):
-        """Kills at each (or at some) pass of each point until one is not reached any more."""
+    def kills(self, prepare, every):
+        """Yields (point, pass), each time after prepare(). A run in peace counts the passes."""
+        prepare()
+        (self.kill / "passed").touch()
+        self.box.divvy.run(*self.words, check=False, env={"DIVVY_KILL": str(self.kill)})
+        passed = (self.kill / "passed").read_text().split()
+        (self.kill / "passed").unlink()
         for point in POINTS:
-            for n in range(1, 200, every):
-                self.start_over(*faults)
-                if self.run(*self.words, armed=(point, n)).returncode != -signal.SIGKILL:
-                    break
-                self.died.add(point)
-                check(f"{point}:{n}")
+            passes = range(1, passed.count(point) + 1, every if host.FULL else 1)
+            for n in passes if host.FULL or not passes else [self.dice.choice(passes)]:
+                prepare()
+                yield point, n
+
+    def everywhere(self, faults, check, every=1):
+        """Kills at each (or at some) pass of each point."""
+        for point, n in self.kills(lambda: self.start_over(*faults), every):
+            assert self.run(*self.words, armed=(point, n)).returncode == -signal.SIGKILL, f"{point}:{n}"
+            self.died.add(point)
+            check(f"{point}:{n}")
 
     def journal(self):
         return (self.box.divvy.root / "var/lib/divvy/apply.journal").exists()
@@ -82,8 +101,8 @@ class Killing:
 
 
 @pytest.fixture
-def killing(box, machine):
-    killing = Killing(box)
+def killing(box, machine, request):
+    killing = Killing(box, request.node.name)
     if b"DIVVY_KILL" not in (harness.PROGRAMS / "divvyd").read_bytes():
         pytest.skip("this build has no kill points (meson: -Dkillpoints=true)")
     assert killing.run("layout", "apply", box.folder / "before.yaml", "--yes",
@@ -151,28 +170,30 @@ def test_killed_around_a_mode_that_somebody_else_had_stored(killing):
                             "- {card: gpu1, slices: [4g.40gb]}\n")
     store = box.folder / "store.yaml"
     store.write_text("cards:\n- {card: gpu0, slices: [7g.80gb]}\n")
-    died = 0
-    for point in POINTS:
-        for n in range(1, 100, 2):
-            killing.run("layout", "apply", box.folder / "before.yaml", "--yes")
-            box.machine.sim("fault", "gpu0", "passthrough")
-            killing.run("layout", "apply", store, "--yes")
-            (box.divvy.root / "var/lib/divvy/reboot.json").unlink()
-            box.machine.sim("fault", "gpu1", "destroy-lies")
-            done = killing.run(*killing.words, armed=(point, n))
-            killed = done.returncode == -signal.SIGKILL
-            died += killed
-            if killed:
-                done = killing.run(*killing.words)
-            assert done.returncode == 1 and "still exists" in done.stderr, f"{point}:{n}"
-            card = box.divvy.json("gpus")["cards"][0]
-            assert (card["mig_now"], card["mig_pending"]) == (False, True), f"{point}:{n}"
-            assert killing.slices().keys() == {"gpu1/2g.20gb@0"} and not killing.journal()
-            for gpu in ("gpu0", "gpu1"):
-                box.machine.sim("fault", gpu, "none")
-            if not killed:
-                break
-    assert died > 8
+
+    def prepare():
+        for gpu in ("gpu0", "gpu1"):
+            box.machine.sim("fault", gpu, "none")
+        killing.run("layout", "apply", box.folder / "before.yaml", "--yes")
+        box.machine.sim("fault", "gpu0", "passthrough")
+        killing.run("layout", "apply", store, "--yes")
+        (box.divvy.root / "var/lib/divvy/reboot.json").unlink()
+        box.machine.sim("fault", "gpu1", "destroy-lies")
+
+    def check(where):
+        done = killing.run(*killing.words)
+        assert done.returncode == 1 and "still exists" in done.stderr, where
+        card = box.divvy.json("gpus")["cards"][0]
+        assert (card["mig_now"], card["mig_pending"]) == (False, True), where
+        assert killing.slices().keys() == {"gpu1/2g.20gb@0"} and not killing.journal(), where
+
+    prepare()
+    check("in peace")
+    for point, n in killing.kills(prepare, every=2):
+        assert killing.run(*killing.words, armed=(point, n)).returncode == -signal.SIGKILL, f"{point}:{n}"
+        killing.died.add(point)
+        check(f"{point}:{n}")
+    assert killing.died >= {"APPLY_PLANNED", "APPLY_BEGUN", "APPLY_DONE", "APPLY_JOURNALED"}
 
 
 @pytest.mark.slow

@@ -2,11 +2,10 @@
 
 Points are named in src/base/killpoint.h, stories in kill_stories.py, and what
 must be true afterwards in invariants.py. Each story is first told in peace:
-that says which points it passes, and how often. Then it is told once for the
-first of these passes and once for the last (DIVVY_KILL_PASSES=3: the first three
-and the last), with the process that passes there killed.
+that says which points it passes, and how often. Then it is told once for each of
+the first three of these passes and for the last, with the process that passes there killed.
 
-DIVVY_KILL_SAMPLE=1, as in scripts/check --all, runs a sample: each point is killed
+Without DIVVY_TEST_FULL, only a sample runs: each point is killed at its first or last pass
 in one scenario, and each scenario is killed at least once. DIVVY_SEED draws another.
 
 By hand, one of them:  tests/lib/kill_one.py STORY POINT[:PASS]
@@ -21,6 +20,7 @@ import time
 import pytest
 
 import harness
+import host
 import kill_at_random
 from kill_stories import STORIES
 from kill_world import World, points
@@ -28,9 +28,9 @@ from kill_runner import tell
 
 FEW = ("WATCH_LOOK", "WATCH_TOLD")  # passed often, and one is like another: first and last
 STEPS = ("SERVICE_STEPPED", "SERVICE_LINKED")  # each pass is another step of an update: all of them
-SAMPLE = bool(os.environ.get("DIVVY_KILL_SAMPLE"))  # then other test files run at the same time
+SAMPLE = not host.FULL  # then other test files run at the same time
 WORKERS = 2 if SAMPLE else min(3 * len(os.sched_getaffinity(0)), 12)  # most of a telling is waiting
-PASSES = int(os.environ.get("DIVVY_KILL_PASSES") or 1)
+PASSES = 1 if SAMPLE else 3
 
 
 @functools.lru_cache(maxsize=None)
@@ -97,6 +97,7 @@ def kill_points_are_built():
 
 @pytest.mark.parametrize("story", STORIES)
 @pytest.mark.slow
+@pytest.mark.sampled
 def test_killed_anywhere(story, tellings, died):
     in_peace(story)  # skips if this host or library cannot run the story
     failures, points_of_it = killed_everywhere(story, tellings[story])
@@ -107,6 +108,7 @@ def test_killed_anywhere(story, tellings, died):
 
 
 @pytest.mark.slow
+@pytest.mark.sampled
 def test_every_point_was_killed_at(tellings, died):
     if not tellings:
         pytest.skip("the stories were not told in this run")
@@ -119,6 +121,7 @@ def test_every_point_was_killed_at(tellings, died):
 
 @pytest.mark.parametrize("round_", range(4))
 @pytest.mark.slow
+@pytest.mark.sampled
 def test_killed_at_random(round_):
     seed = 1 + round_ if SAMPLE else time.time_ns() % 1_000_000_007
     kill_at_random.one_round(int(os.environ.get("DIVVY_SEED") or seed))

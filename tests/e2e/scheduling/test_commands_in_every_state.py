@@ -1,11 +1,12 @@
 """What divvyd acknowledges happens: every job command in every state, with random commands and crashes after it.
 
 A job stays in each state until the test lets it go on, and a model says what its owner must then see.
-Each seed has six of the pairs of a state and a command. DIVVY_TEST_SEEDS=20 covers them all, and
+Each seed has six of the pairs of a state and a command. DIVVY_TEST_FULL covers them all, and
 DIVVY_SEED is the first seed.
 """
 
 import itertools
+import math
 import os
 import random
 import shlex
@@ -13,6 +14,7 @@ import shlex
 import pytest
 
 import harness
+import host
 from harness import until
 
 CONFIG = """
@@ -67,6 +69,7 @@ STATES = {
 PAIRS = list(itertools.product(STATES, COMMANDS))
 random.Random(0).shuffle(PAIRS)
 PAIRS_PER_SEED = 6
+SEEDS = math.ceil(len(PAIRS) / PAIRS_PER_SEED) if host.FULL else 1
 FIRST_SEED = int(os.environ.get("DIVVY_SEED") or 1)
 
 
@@ -319,7 +322,8 @@ def job_in(box, state):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + int(os.environ.get("DIVVY_TEST_SEEDS") or 1)))
+@pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + SEEDS))
+@pytest.mark.sampled
 def test_what_is_acknowledged_happens(server, seed):
     dice = random.Random(seed)
     for i in range(PAIRS_PER_SEED):

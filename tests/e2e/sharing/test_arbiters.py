@@ -8,7 +8,7 @@ import pytest
 from grants import Grants
 from harness import PROGRAMS, lives, until
 from prometheus_text import scrape, value
-from shim import LONG
+from host import FULL
 
 pytest.register_assert_rewrite("reference_server")
 from reference_server import Server  # noqa: E402
@@ -72,7 +72,8 @@ def test_an_arbiter_runs_while_there_is_a_guarantee_and_outlives_divvyd(divvy):
     until(lambda: not arbiters(divvy), "the arbiter exits")
 
 
-@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGSTOP][:2 if LONG else 1], ids=lambda how: how.name)
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGSTOP][:2 if FULL else 1], ids=lambda how: how.name)
+@pytest.mark.sampled
 def test_an_arbiter_that_ends_or_hangs_is_replaced(divvy, how):
     _, grants = submit_busy(divvy.start(), "--gpu-compute", "0.3")
     wait_granted(grants)

@@ -7,11 +7,11 @@ tests/long/exhaustive/full-size crosses every program with every kind of rerun; 
 
 import dataclasses
 import itertools
-import os
 
 import pytest
 
 import harness
+import host
 
 yaml = pytest.importorskip("yaml", reason="needs python3-yaml")
 from shell_projects import Program, Project, differences  # noqa: E402  (needs yaml)
@@ -58,7 +58,7 @@ RERUNS = {
     "auto": Rerun("--gpu-mem auto", launcher=("sh", "-c", 'divvy-probe -q --mem 1G --seconds 3 && "$@"', "sh")),
 }
 SAMPLE = [("none", "number_the_run_directory"), ("retry", "append_to_a_table"), ("retries", "resume_from_a_checkpoint")]
-CASES = list(itertools.product(RERUNS, PROGRAMS)) if os.environ.get("DIVVY_TEST_ALL_WAYS") else SAMPLE
+CASES = list(itertools.product(RERUNS, PROGRAMS)) if host.FULL else SAMPLE
 
 
 def results(project, statuses):
@@ -80,6 +80,7 @@ def in_a_shell(project, rerun):
 
 
 @pytest.mark.parametrize("kind, name", CASES)
+@pytest.mark.sampled
 def test_a_rerun_has_the_files_of_a_shell(tmp_path, kind, name):
     program, rerun = PROGRAMS[name], RERUNS[kind]
     with personal() as queue:

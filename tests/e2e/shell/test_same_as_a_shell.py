@@ -12,6 +12,7 @@ import re
 import pytest
 
 import harness
+import host
 
 yaml = pytest.importorskip("yaml", reason="needs python3-yaml")
 from shell_projects import PROGRAMS, Program, Project, differences  # noqa: E402  (needs yaml)
@@ -25,7 +26,7 @@ def cases():
     names = [name for name, program in PROGRAMS.items() if not program.long]
     random.Random(int(os.environ.get("DIVVY_SEED", 1))).shuffle(names)
     for start, way in enumerate(WAYS):
-        first, *others = PROGRAMS if os.environ.get("DIVVY_TEST_ALL_WAYS") else names[start::len(WAYS)]
+        first, *others = PROGRAMS if host.FULL else names[start::len(WAYS)]
         yield way, first
         yield from (pytest.param(way, name, marks=pytest.mark.slow) for name in others)
 
@@ -77,6 +78,7 @@ def faults(different, entries, told):
 
 
 @pytest.mark.parametrize("way, name", list(cases()))
+@pytest.mark.sampled
 def test_a_job_has_the_result_of_a_shell(comparison, way, name):
     expected = comparison.expected(name)
     found, told = comparison.in_divvy(way, PROGRAMS[name])

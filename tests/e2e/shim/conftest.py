@@ -1,6 +1,7 @@
 """Holders on two simulated GPUs, without divvyd."""
 import pytest
 
+import host
 import shim
 
 MODES = [("search-path", "symbol"), ("mount", "proc-address"), ("search-path", "proc-address"), ("mount", "symbol")]
@@ -24,7 +25,7 @@ def holder(machine, uuids):
         yield holder
 
 
-@pytest.fixture(params=MODES if shim.LONG else MODES[:2], ids="-".join)
+@pytest.fixture(params=[pytest.param(mode, marks=pytest.mark.sampled) for mode in (MODES if host.FULL else MODES[:2])], ids="-".join)
 def any_holder(request, machine, uuids):
     """The same with each injection and each lookup; in the long stage, with each combination."""
     injection, lookup = request.param

@@ -82,11 +82,12 @@ def test_unused_parts_of_pages_are_charged(holder):
     assert client.memory()[0] == AVAILABLE - 4 * MIB
 
 
+@pytest.mark.sampled
 def test_racing_processes_get_exactly_the_limit(any_holder):
     any_holder.set_limits(1024 * MIB + 8 * CONTEXT)
     clients = [any_holder.start().create_context() for _ in range(8)]
     path = any_holder.root.parent / "barrier"
-    for size, count in [(MIB, 1024), (400 * MIB, 2)] * (50 if shim.LONG else 3):
+    for size, count in [(MIB, 1024), (400 * MIB, 2)] * (50 if host.FULL else 3):
         with open(path, "w") as barrier:
             fcntl.flock(barrier, fcntl.LOCK_EX)
             for client in clients:
@@ -110,6 +111,7 @@ def test_a_killed_process_frees_its_memory_at_once(any_holder):
     assert survivor.allocate(AVAILABLE) == 0
 
 
+@pytest.mark.sampled
 def test_random_kills_never_cost_the_survivors_memory(holder):
     """The limit has room for exactly six processes, so anything that a victim leaves makes an allocation fail."""
     def start():
@@ -118,7 +120,7 @@ def test_random_kills_never_cost_the_survivors_memory(holder):
         return client
 
     holder.set_limits(6 * (CONTEXT + 100 * MIB))
-    choose, end = random.Random(1), time.monotonic() + (60 if shim.LONG else 0.3)
+    choose, end = random.Random(1), time.monotonic() + (60 if host.FULL else 0.3)
     clients = [start() for _ in range(6)]
     while time.monotonic() < end:
         clients.pop(choose.randrange(1, 6)).kill()
