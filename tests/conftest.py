@@ -26,7 +26,11 @@ pytest.register_assert_rewrite(*(module.stem for module in LIB.glob("*.py")))
 PR_SET_CHILD_SUBREAPER = 36
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_configure(config):
+    reports = os.environ.pop("DIVVY_TEST_REPORTS", None)  # of a long stage, but not for a pytest that a test starts
+    if reports and not config.option.xmlpath:
+        config.option.xmlpath = f"{reports}/{time.time_ns()}.xml"
     if os.environ.get("DIVVY_TEST_WAITING_JOB"):
         config.pluginmanager.import_plugin("waiting_job")
 

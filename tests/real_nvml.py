@@ -4,7 +4,8 @@
 
 A machine then has that library's driver version. Jobs keep the simulated libcuda, because NVIDIA's
 cannot make a context on the stand-in. A test skips if it asks for something that only the
-simulated NVML can do, and the tests in tests/nvidia/simulator-only are left out.
+simulated NVML can do, and the tests in tests/nvidia/simulator-only are left out. So pass
+--driver only if a test needs that version.
 
 Without DIVVY_TEST_REAL_NVML, nothing here has an effect.
 """

@@ -24,7 +24,7 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # to tell new files from old ones
-      - run: scripts/check --fast
+      - run: scripts/lint
 
   readme:
     strategy:
@@ -82,7 +82,7 @@ jobs:
         with:
           persist-credentials: false
       - run: chown -R root . && scripts/prepare check && scripts/test-build quick
-      - run: tests/long/nvidia tests 550 -- -m 'not slow'
+      - run: tests/long/nvidia/libraries tests 550 -- -m 'not slow'
 
   # On a machine of its own, so that the tests' packages cannot hide a missing build dependency.
   package:

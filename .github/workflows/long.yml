@@ -1,4 +1,4 @@
-# Once a week, runs the long stages whose inputs have changed during that week.
+# Once a week, runs each long stage on a machine of its own.
 name: long
 
 on:
@@ -19,16 +19,12 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-          fetch-depth: 0
       - id: select
         shell: bash
-        run: |
-          scripts/long-stages "$(git rev-list -1 --first-parent --before='8 days ago' HEAD)" | tee stages
-          echo "stages=$(jq -Rnc '[inputs | split(" ")[0]]' stages)" >>"$GITHUB_OUTPUT"
+        run: echo "stages=$(find tests/long -mindepth 1 -maxdepth 1 -printf '%f\n' | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
 
   stage:
     needs: select
-    if: needs.select.outputs.stages != '[]'
     strategy:
       fail-fast: false
       matrix:
@@ -42,9 +38,17 @@ jobs:
     env:
       STAGE: ${{ matrix.stage }}
     steps:
-      - run: apt-get update && apt-get install -y ca-certificates git
+      - run: apt-get update && apt-get install -y bzip2 ca-certificates git
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
           fetch-depth: 0 # some stages build earlier releases
+      - uses: mamba-org/setup-micromamba@v2
+        if: matrix.stage == 'programs'
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+      - uses: actions/setup-go@v6
+        if: matrix.stage == 'programs'
+        with:
+          go-version: stable
       - run: chown -R root . && scripts/check --long "$STAGE"

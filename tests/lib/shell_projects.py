@@ -3,6 +3,7 @@
 An outcome maps names to values: "status 2", "stdout 2" and "stderr 2" for the second task, "after" for the
 user's next command, and "file PATH" for everything in the home directory, which has the project in code/net.
 Each run starts from the same files at the same path, so recorded paths are compared too, and nothing is masked.
+Only .divvy-snapshots, __pycache__ and git's index are left out.
 """
 import contextlib
 import dataclasses

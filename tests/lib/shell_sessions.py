@@ -14,6 +14,7 @@
 
 In a suggestion, * takes a word from the output, and {ID=1} fills in the placeholder ID. The directory
 has train.py and train.sh, which open the GPU. Exported variables are kept from step to step.
+A test finds the suggestions without a session, except those that are built from the user's arguments.
 """
 import dataclasses
 import os

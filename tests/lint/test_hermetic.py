@@ -10,6 +10,8 @@ import pytest
 import harness
 import host
 
+pytestmark = [pytest.mark.smoke, pytest.mark.unsanitized]  # to run in a container and as an ordinary user
+
 HOSTS = harness.SOURCE / "tests/hosts"
 SHELL = (HOSTS / "profile", "env", "--ignore-signal=INT,QUIT,USR1,TTOU", "--block-signal=TERM", "HOME=/", "DIVVY_ROOT=/",
          "DIVVY_SEED=7")

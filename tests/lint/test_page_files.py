@@ -1,4 +1,8 @@
-"""The web page's size and translations. tests/peers runs the page in a browser."""
+"""The web page's size and translations. tests/peers runs the page in a browser.
+
+The files of src/cmd/web/ui/ are built into divvy-web; its option --files serves them from the source tree.
+The browser's tests leave screenshots in build/check/screenshots/. Look at them: no test compares pixels.
+"""
 import json
 import re
 import runpy

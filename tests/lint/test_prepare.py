@@ -28,7 +28,7 @@ def prepare(tmp_path):
             (tmp_path / name).chmod(0o755)
         if not sudo:
             (tmp_path / "sudo").unlink()
-        done = subprocess.run([ROOT / "scripts/prepare", task], text=True, capture_output=True, check=False,
+        done = subprocess.run([ROOT / "scripts/prepare", *task.split()], text=True, capture_output=True, check=False,
                               env={"PATH": tmp_path, "OS_RELEASE": tmp_path / "os-release"})
         return done, calls.read_text().split()
     return run
@@ -43,7 +43,7 @@ def prepare(tmp_path):
     ('ID=ubuntu\nVERSION_ID="26.04"\n', {"clang-format", "libclang-rt-dev"}, set()),
 ])
 def test_packages_are_installed_under_the_names_of_the_release(prepare, release, wanted, unwanted):
-    done, words = prepare(release, "all")
+    done, words = prepare(release, "all long")
     assert (done.returncode, done.stderr) == (0, "")
     assert wanted | {"update", "install", "meson", "python3-typeshed"} <= set(words)
     assert not unwanted & set(words)

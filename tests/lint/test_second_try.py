@@ -1,6 +1,6 @@
-"""scripts/check gives tests that timed out a second try, and says so; a fault gets none.
+"""scripts/check gives tests that timed out a second try, and says so; a fault gets none. It omits no file.
 
-Its functions run here on made-up stories, in a folder of their own.
+The functions of scripts/stages.sh run here on made-up stories, in a folder of their own.
 """
 import pathlib
 import re
@@ -8,6 +8,8 @@ import shutil
 import subprocess
 
 import pytest
+
+import harness
 
 pytestmark = pytest.mark.slow
 
@@ -38,20 +40,18 @@ def first(name):
 @pytest.fixture
 def check(tmp_path):
     """Runs scripts/check's functions on files of stories: exit status, and what it printed."""
-    functions, mark, _ = (ROOT / "scripts/check").read_text().partition("# ---- the run")
-    assert mark
-    for folder in ("scripts", "tests", "build/check"):
+    for folder in ("scripts", "tests/slurm"):
         (tmp_path / folder).mkdir(parents=True)
     for path in filter(pathlib.Path.is_file, (ROOT / "tests").iterdir()):
         shutil.copy(path, tmp_path / "tests")
-    for name in ("again", "count", "pytest-parallel", "system-tools.sh"):
+    for name in ("again", "count", "pytest-parallel", "stages.sh"):
         shutil.copy(ROOT / "scripts" / name, tmp_path / "scripts")
 
     def run(stages, **files):
-        (tmp_path / "scripts/check").write_text(f"{functions}\nstage made-up\n{stages}\nfinish\n")
+        (tmp_path / "scripts/check").write_text(f". scripts/stages.sh\nbegin_run\nstage made-up\n{stages}\nfinish\n")
         for name, text in files.items():
             (tmp_path / f"tests/{name}.py").write_text(BUSY + text)
-        done = subprocess.run(["bash", tmp_path / "scripts/check"], text=True, timeout=60, check=False,
+        done = subprocess.run(["bash", tmp_path / "scripts/check"], text=True, timeout=2 * harness.PATIENCE, check=False, cwd=tmp_path,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         print(done.stdout)
         return done.returncode, done.stdout
@@ -62,7 +62,7 @@ def last(said):
     return said.splitlines()[-1]
 
 
-PARALLEL = "py_parallel stories none tests/test_*.py"
+PARALLEL = "pool stories none tests/test_*.py"
 
 
 def test_a_story_that_passes_the_second_time_counts_as_passed_and_is_named_twice(check, tmp_path):
@@ -84,12 +84,12 @@ def test_busy_and_untidy(tidy):
     assert (status, last(said)) == (0, "3 passed, 0 failed, 0 skipped")
     lines = [line for line in said.splitlines() if "passed on retry: " in line]
     assert len(lines) == 4 and lines[:2] == lines[2:]
-    assert "test_luck::test_busy[a / b::c [d]] (build/check/stories/test_luck.log): harness.Failed: not within 0 s: too late" in lines[0]
+    assert "test_luck::test_busy[a / b::c [d]]: build/check/stories/test_luck.log: harness.Failed: not within 0 s: too late" in lines[0]
     assert "too late" in (tmp_path / "build/check/stories/test_luck.log").read_text()
 
 
 def test_a_story_that_fails_twice_has_failed(check):
-    status, said = check("py_parallel stories none tests/test_wrong.py", test_wrong='''
+    status, said = check("pool stories none tests/test_wrong.py", test_wrong='''
 def test_wrong():
     in_time(1 == 2)
 
@@ -147,7 +147,7 @@ def test_skip(reason):
 
 
 def test_a_run_that_was_broken_off_has_failed(check):
-    status, said = check("py_parallel stories none tests/test_end.py", test_end='''
+    status, said = check("pool stories none tests/test_end.py", test_end='''
 def test_first():
     pass
 
@@ -163,6 +163,45 @@ def test_a_pytest_process_that_is_killed_fails_the_run(check):
                          test_killed="import os\nos.kill(os.getpid(), 9)\n")
     assert (status, last(said)) == (1, "1 passed, 1 failed, 0 skipped")
     assert "tests/test_killed.py: pytest exited with" in said
+
+
+def test_a_file_that_did_not_run_or_has_no_test_fails_the_run(check):
+    plain = "def test_plain():\n    pass\n"
+    stages = "pool stories none tests/test_ran.py tests/test_empty.py; require_reports tests/test_*.py"
+    status, said = check(stages, test_ran=plain, test_empty="", test_omitted=plain)
+    assert (status, last(said)) == (1, "1 passed, 2 failed, 0 skipped")
+    assert "tests/test_omitted.py: no report" in said and "tests/test_empty.py: no report" in said
+
+
+def test_a_repeated_test_counts_once_with_its_worst_result(check):
+    status, said = check("pool one none tests; pool two none tests --marked smoke", test_twice='''
+@pytest.mark.smoke
+def test_always():
+    pass
+
+
+@pytest.mark.smoke
+def test_only_at_first():
+    assert first("run")
+
+
+def test_not_repeated():
+    assert first("unmarked")
+''')
+    assert (status, last(said)) == (1, "2 passed, 1 failed, 0 skipped")
+
+
+def test_files_with_a_real_slurm_run_one_at_a_time(check):
+    alone = '''
+def test_alone():
+    import time
+    cgroup = pathlib.Path(__file__).with_name("cgroup")
+    cgroup.mkdir()
+    time.sleep(0.5)
+    cgroup.rmdir()
+'''
+    status, said = check("pool stories none tests", **{"slurm/test_one": alone, "slurm/test_two": alone})
+    assert (status, last(said)) == (0, "2 passed, 0 failed, 0 skipped")
 
 
 def test_every_slow_file_exists():
@@ -208,7 +247,7 @@ def test_a_run_gives_three_a_second_try(check):
 def test_busy(n):
     in_time(not first(f"{}{{n}}"))
 '''
-    two_stages = "py_parallel one none tests/test_one.py; py_parallel two none tests/test_two.py"
+    two_stages = "pool one none tests/test_one.py; pool two none tests/test_two.py"
     status, said = check(two_stages, test_one=busy.format(2, "one"), test_two=busy.format(2, "two"))
     assert (status, last(said)) == (1, "2 passed, 2 failed, 0 skipped")
     assert "2 tests timed out, but only 1 may be retried" in said

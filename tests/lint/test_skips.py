@@ -49,7 +49,7 @@ def test_every_skip_has_a_listed_reason():
 
 @pytest.mark.parametrize("reason, as_root, as_user", [
     ("the host lacks: cgroup v1", True, True),
-    ("needs dockerd (apt-get install docker.io)", True, True),
+    ("no Philly trace", True, True),
     ("needs root", False, True),
     ("needs podman (apt-get install podman)", False, False),
     ("needs python3-dbus and a machine without systemd: No module named 'dbus'", False, False),
@@ -65,4 +65,10 @@ def test_the_reason_of_a_unit_test_is_read_from_mesons_report(tmp_path):
     (tmp_path / "report.xml").write_text(
         '<testsuite><testcase name="a"><skipped/><system-out>no Philly trace</system-out></testcase>'
         '<testcase name="b"><skipped/></testcase></testsuite>')
-    assert [outcome for _, outcome, _ in COUNT["cases"](tmp_path / "report.xml")] == ["skipped", "failed"]
+    assert [one.outcome for one in COUNT["count"]([str(tmp_path / "report.xml")])] == ["skipped", "failed"]
+
+
+@pytest.mark.parametrize("name, outcome", [("peers.test_top::test_it", "skipped"), ("long.programs.test_it", "failed")])
+def test_a_missing_program_fails_a_long_stage(name, outcome):
+    skip = COUNT["Result"]("skipped", name, "could not be downloaded: nvtop")
+    assert COUNT["judge_skip"](skip, True).outcome == outcome

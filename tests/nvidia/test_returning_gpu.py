@@ -5,9 +5,7 @@ import pytest
 import harness
 
 
-@pytest.mark.parametrize(
-    "away, back", [("driver:none", "driver:nvidia"), pytest.param("lost", "none", marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize("away, back", [("driver:none", "driver:nvidia"), ("lost", "none")])
 def test_a_gpu_that_was_away_at_the_start_takes_jobs_when_it_is_back(box, away, back):
     divvy, machine = box.divvy, box.machine.up("h100-80gb-sxm:2")
     machine.sim("fault", "gpu1", away)

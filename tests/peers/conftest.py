@@ -21,7 +21,7 @@ with open(harness.SOURCE / "peers.lock", "w") as lock:
 def why_missing(name):
     """What fetch-peers wrote about it."""
     if not (PEERS / "missing").exists():
-        return "not fetched: run scripts/check --peers"
+        return "not fetched: run scripts/fetch-peers build/peers"
     for line in (PEERS / "missing").read_text().splitlines():
         if line.startswith(f"{name}: "):
             return line[len(name) + 2:]

@@ -1,5 +1,13 @@
 """The fault soak: a seeded soak of one reference server with every feature on.
-See "Soak" in docs/dev/testing.md.
+
+It runs jobs, shares, compute guarantees, MPS, services, bookings, leases, layout changes and maintenance
+side by side, and injects XIDs, driver hangs, a full disk, clock steps and kill -9. It needs root and
+cgroup v2. It leaves out the Slurm and Kubernetes plugins, vGPUs, containers, `divvy bench` and the
+host-wide device filter. test_soak_breaches.py breaks each invariant on purpose.
+
+Every action and fault must take effect at least once. Only tests/long/exhaustive/soak runs those marked
+long_only. An action marked needs_room runs alone at the end of the first round if the others have kept
+it from taking effect.
 
     deployment.py   the server, set up from the manual, and the commands of its users
     ledger.py       what jobs and faults record about themselves, outside Divvy's files

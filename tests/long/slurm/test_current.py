@@ -9,7 +9,7 @@ from node import Node
 
 def test_slurm_gives_the_expected_results(node: Node) -> None:
     if int(re.findall(r"\d+", node.run("sbatch", "--version").stdout)[0]) < 26:
-        pytest.skip("this needs Slurm 26.05 or later; tests/long/slurm sid has it")
+        pytest.skip("this needs Slurm 26.05 or later; tests/long/slurm/versions sid has it")
     results = {}
     for number, (name, (line, _)) in enumerate(CASES.items()):
         folder = node.out / str(number)

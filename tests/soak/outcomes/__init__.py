@@ -1,4 +1,8 @@
-"""The outcome soak: ordinary work, judged by what its users get. See "Soak" in docs/dev/testing.md.
+"""The outcome soak: ordinary work, judged by what its users get.
+
+It asks whether Divvy's own rules harm that work, with the configurations of `divvy setup`, `divvy setup
+--share` and `divvy start` (setup, share and personal) and the guides' QOS. It needs root. A failure prints
+the finding, and then the server's story in the order of time. When you fix a known fault, keep its scene.
 
     program.py       the program of every job and replica, which keeps its own journal
     lab.py           a server with an initial configuration, and the commands of its users

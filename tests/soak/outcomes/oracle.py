@@ -2,6 +2,20 @@
 
 They say what a user may expect, and know nothing of the scheduler. A stop or an idle GPU is excused
 only by what users and the administrator asked for, and by the faults that the soak has injected.
+Divvy's output and log can count against it, but its reasons excuse nothing.
+
+1. Every job completes once. It is stopped only by a rule that its owner or the administrator chose, by a
+   fault, or for somebody who waits.
+2. A stop for somebody is followed by that start, and is not repeated.
+3. Every stop appears in the job's output and in the log. A leftover process that uses no GPU appears in a
+   note instead. SIGTERM comes first, and leaves time to save. The output has no advice.
+4. No valid submission is refused, and no job is lost before it starts.
+5. No GPU idles beside a job or replica that fits, unless a booking, maintenance or a larger job claims it,
+   or it is the one GPU that a user's sweep leaves to the others.
+6. Services return, the server comes to rest, and divvyd stays nearly idle.
+
+A delay counts after 20 samples of the observer, which is ten seconds on an idle host and more on a busy
+one. test_outcomes_oracle.py breaks each assertion on purpose.
 """
 import re
 from collections.abc import Iterator
