@@ -1,4 +1,5 @@
 """The manual pages format without warnings, as lintian requires, and cover the command line."""
+import os
 import re
 import shutil
 import subprocess
@@ -59,7 +60,7 @@ def help_text(*subcommand):
 
 def man_pages(*arguments):
     return subprocess.run([harness.SOURCE / "scripts/man-pages", *arguments], capture_output=True, text=True,
-                          env={"DIVVY_BUILD": harness.PROGRAMS.parent})
+                          env={**os.environ, "DIVVY_BUILD": str(harness.PROGRAMS.parent)})
 
 
 def test_generated_parts_match_the_help():
