@@ -16,6 +16,7 @@
 #include "base/strv.h"
 #include "base/text.h"
 #include "host/servicedir/endpoint_files.h"
+#include "host/servicedir/model_lists.h"
 #include "host/servicedir/replica_args.h"
 #include "host/servicedir/replica_secrets.h"
 #include "host/servicedir/replica_status.h"
@@ -222,14 +223,70 @@ static void secrets_pass_through_a_stream(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+#define MODELS CHAT "/" ENDPOINT_DIR "/models"
+
+static void make_endpoint_file(const char *path, const char *text)
+{
+    make_file(path, text, strlen(text));
+    assert_int_equal(chown(path, endpoint_uid(geteuid()), (gid_t)-1), 0);
+}
+
+static void assert_models(const char *expected)
+{
+    auto_free char *list = NULL;
+    assert_int_equal(file_read(AT_FDCWD, MODELS, 100, &list, &(size_t){ 0 }, NULL), 0);
+    assert_string_equal(list, expected);
+}
+
+static void a_kept_list_of_models_replaces_only_a_missing_one(void **state)
+{
+    (void)state;
+    auto_close int dir = open(CHAT, O_RDONLY | O_DIRECTORY);
+    assert_int_equal(endpoint_dir_prepare(dir, geteuid(), NULL), 0);
+    make_endpoint_file(MODELS, "old");
+    assert_int_equal(model_lists_keep(dir, geteuid(), "kept", NULL), 1);
+    assert_int_equal(model_lists_keep(dir, geteuid(), "kept", NULL), 0);
+    assert_int_equal(unlink(MODELS), 0);
+    assert_int_equal(model_lists_restore(dir, geteuid(), "kept", NULL), 0);
+    assert_models("old");
+    assert_int_equal(stat_of(MODELS).st_uid, endpoint_uid(geteuid()));
+    assert_int_equal(stat_of(MODELS).st_mode & 0777, 0600);
+
+    assert_int_equal(unlink(MODELS), 0);
+    make_endpoint_file(MODELS, "new");
+    assert_int_equal(model_lists_restore(dir, geteuid(), "kept", NULL), 0);
+    assert_models("new");
+}
+
+static void only_the_endpoints_own_file_is_kept_as_its_list(void **state)
+{
+    (void)state;
+    auto_close int dir = open(CHAT, O_RDONLY | O_DIRECTORY);
+    assert_int_equal(endpoint_dir_prepare(dir, geteuid(), NULL), 0);
+    make_endpoint_file("elsewhere", "secret");
+    assert_int_equal(symlink("../../../elsewhere", MODELS), 0);
+    assert_int_equal(model_lists_keep(dir, geteuid(), "kept", NULL), 0);
+    assert_int_equal(rename("elsewhere", MODELS), 0);
+    assert_int_equal(model_lists_keep(dir, geteuid() + 1, "kept", NULL), 0);
+    assert_int_equal(unlink(MODELS), 0);
+    assert_int_equal(mkfifo(MODELS, 0600), 0);
+    assert_int_equal(model_lists_keep(dir, geteuid(), "kept", NULL), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(links_are_shared_in_turn),         TEST(only_the_users_own_socket_is_published),
-        TEST(other_replicas_are_removed),       TEST(removal_leaves_the_contents_to_the_trash),
-        TEST(a_long_path_is_refused),           TEST(drained_refers_to_the_current_request),
-        TEST(anything_but_a_status_is_refused), TEST(arguments_survive_the_command_line),
+        TEST(links_are_shared_in_turn),
+        TEST(only_the_users_own_socket_is_published),
+        TEST(other_replicas_are_removed),
+        TEST(removal_leaves_the_contents_to_the_trash),
+        TEST(a_long_path_is_refused),
+        TEST(drained_refers_to_the_current_request),
+        TEST(anything_but_a_status_is_refused),
+        TEST(arguments_survive_the_command_line),
         TEST(secrets_pass_through_a_stream),
+        TEST(a_kept_list_of_models_replaces_only_a_missing_one),
+        TEST(only_the_endpoints_own_file_is_kept_as_its_list),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
