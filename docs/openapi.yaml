@@ -1295,7 +1295,8 @@ components:
       in: header
       description: >-
         With fail-fast, a job fails at once if its working directory or output is unavailable when
-        it starts. Otherwise it stays pending, and is tried again for a day
+        it starts. Otherwise it stays pending, and is tried again for a day. An `attached` job with
+        this header is cancelled if the process that submitted it exits while the job waits
       schema: {type: string, enum: [fail-fast]}
     ServiceName:
       name: name

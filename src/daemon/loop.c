@@ -30,6 +30,7 @@
 #include "daemon/filter/filter.h"
 #include "daemon/health/cuda_check.h"
 #include "daemon/health/health.h"
+#include "daemon/jobs/callers.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/readmission.h"
@@ -297,6 +298,7 @@ static void tick_before_scheduling(struct daemon *d)
         layouts_tick(d);
     vgpus_tick(d);
     cuda_checks_tick(d);
+    callers_tick(d);
     readmission_tick(d);
     eligibility_check_times(d);
     start_retries_tick(d);

@@ -112,7 +112,14 @@ def test_a_run_ends_with_its_client(lab):
     pending.send_signal(signal.SIGINT)
     assert pending.wait(PATIENCE) == 130
     lab["gpu02"].wait_state(3, "cancelled")
+    killed = lab.start("--host", "gpu02", "run", "--gpus", "1", "--", "true")
+    assert "gpu02:4 is waiting" in killed.stderr.readline()
+    living = lab.start("--host", "gpu02", "run", "--gpus", "1", "--", "true")
+    assert "gpu02:5 is waiting" in living.stderr.readline()
+    killed.kill()
+    lab["gpu02"].wait_state(4, "cancelled")
     running.kill()
+    assert living.wait(PATIENCE) == 0
     lab["gpu02"].wait(2)
 
 

@@ -17,6 +17,7 @@
 #include "client/submit/submission.h"
 #include "client/rpc/interactive_client.h"
 #include "client/rpc/outage.h"
+#include "client/rpc/single_request.h"
 #include "slurm/client/job_actions.h"
 
 #define KEY_NO_PTY 'T'
@@ -323,8 +324,11 @@ static int run_job(struct session *s, struct job_spec *spec)
     AUTO(client_submitted) struct client_submitted job = { .id = 0 };
     struct job_view v = { .id = 0 };
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
-    if (c)
-        status = submission_send(s, c, spec, &job);
+    if (!c)
+        return status;
+    client_set_fail_fast(c,
+                         true); /* divvyd then cancels the waiting job if this process is killed */
+    status = submission_send(s, c, spec, &job);
     if (status != STATUS_OK)
         return status;
     if (s->remote_job && s->remote_job->on_queued)

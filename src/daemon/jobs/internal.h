@@ -40,6 +40,12 @@ struct crash_watch {
     int64_t ended_boot_us; /* of the latest end of a job; 0: none */
 };
 
+/* See callers.h. */
+struct caller_watch {
+    json_t *all;          /* NULL: not read yet */
+    int64_t next_boot_us; /* of the next check */
+};
+
 struct jobs {
     struct job_storage storage;
     struct map all;         /* id -> struct job */
@@ -72,7 +78,12 @@ struct jobs {
     struct job_log log;
     struct readmission readmission;
     struct crash_watch crash_watch;
+    struct caller_watch callers;
 };
+
+/* ---- callers.c ---- */
+
+void callers_done(struct jobs *jobs);
 
 /* ---- jobs.c ---- */
 

@@ -11,6 +11,7 @@
 #include "daemon/bookings/bookings.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/maintenance/maintenance.h"
+#include "daemon/jobs/callers.h"
 #include "daemon/jobs/dependencies.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/sharing/borrowing.h"
@@ -528,6 +529,9 @@ int submit_accept(struct daemon *d, struct api_request *req, const struct api_ca
         r = submit_enter(d, who, spec, ret_id, e);
     if (r < 0)
         return r;
+    bool caller_waits = spec->attached && spec->fails_fast;
+    if (caller_waits)
+        callers_add(d, *ret_id, who->pid);
     auto_free char *more = notes_of(d, spec, *ret_id, limited);
     if (more)
         text_addf(notes, "%s%s", notes->len ? ". " : "", more);
