@@ -263,6 +263,7 @@ def test_stalled_uploads_do_not_block_a_replica_and_count_again_once_complete(en
         client.send(b"}")
     site.settle()
     endpoint.pass_time(1)
+    site.settle()
     site.send_as("chat")
     assert site.counts() == [7]
 
