@@ -101,7 +101,7 @@ static const struct family {
     { "divvy_service_endpoint_up", "1 if the built-in endpoint is listening, otherwise 0.",
       endpoint_up },
     { "divvy_service_open_requests", "Requests that replicas are serving.", open_requests },
-    { "divvy_service_held_requests", "Requests that the endpoint holds until a replica is ready.",
+    { "divvy_service_held_requests", "Requests that the endpoint holds until a replica is ready or has room.",
       held_requests },
 };
 
