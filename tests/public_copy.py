@@ -53,7 +53,11 @@ def enter() -> None:
     (source / "build").symlink_to(CLONE / "build")  # downloads and reports
     if original_build().exists():  # some tests need none
         copy(original_build(), build, *(f"--exclude={pattern}" for pattern in NOT_RUN), ".")
-    for link in (build / "divvy-build-data" / name for name in DATA):
+    data = build / "divvy-build-data"
+    if data.is_symlink():  # to another build, which must not change
+        data.unlink()
+        copy(original_build() / data.name, data, ".")
+    for link in (data / name for name in DATA):
         if link.is_symlink():
             link.unlink()
             link.symlink_to(source / link.name)
