@@ -3,6 +3,7 @@ import fcntl
 import itertools
 import json
 import os
+import random
 import shutil
 import signal
 import subprocess
@@ -10,6 +11,7 @@ import subprocess
 import pytest
 
 import harness
+import host
 import real_nvml
 from layouts import (BUSY, DIFFERS, IMPOSSIBLE, INVALID, LAB, PARTIAL, RESET, apply, end, faults, journal,
                      layout, modes, opener, places, slices)
@@ -307,11 +309,15 @@ def cuttable_boards():
 
 
 @pytest.mark.slow
+@pytest.mark.sampled
 def test_full_cards_of_every_board_are_read_back_as_they_were_asked_for(box):
     """Through the driver's door: the most slices, and two halves; and back again exactly."""
     boards = cuttable_boards()
     assert len(boards) > 10
-    for board in filter(real_nvml.supports, boards):
+    boards = list(filter(real_nvml.supports, boards))
+    if not host.FULL:  # model_boards.c also takes every board through the driver
+        boards = random.Random(int(os.environ.get("DIVVY_SEED") or 1)).sample(boards, 4)
+    for board in boards:
         box.machine.down()
         box.machine.up(board)
         labels = json.loads(box.divvy.run("mig-parted", "generate-config", "-o", "json").stdout)[

@@ -7,6 +7,7 @@ import struct
 import pytest
 
 import harness
+import host
 import invariants
 import without_inotify
 from kill_world import CONFIG, World, comm
@@ -374,6 +375,7 @@ def frames(wal):
 
 
 @pytest.mark.slow
+@pytest.mark.sampled
 def test_a_torn_wal_leaves_whole_transactions():
     """Cut at every page and once within each; garbled there, too. Never a job in part."""
     with World() as w:
@@ -388,7 +390,7 @@ def test_a_torn_wal_leaves_whole_transactions():
         ends = frames(kept / "divvy.db-wal")
         assert len(ends) > 12
         seen = []
-        for end in ends:
+        for end in ends if host.FULL else ends[::-7][::-1]:  # a sample keeps the last
             for torn in (whole[:end], whole[:end] + whole[end:][:1000],
                          whole[:end] + b"\xa5" * 100 + whole[end + 100:]):
                 put_back(w, kept)
