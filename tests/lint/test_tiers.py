@@ -22,6 +22,11 @@ def test_each_model_test_and_fuzzer_is_built(directory, prefix):
     assert names and [name for name in names if not re.search(rf"'({name}':|{prefix}{name}\.c')", listed)] == []
 
 
+def test_the_directory_of_nvidias_libraries_has_no_slow_test():
+    """CI runs only quick tests on those libraries. Slow ones belong in tests/long/nvidia."""
+    assert [path.name for path in (TESTS / "nvidia").glob("test_*.py") if "mark.slow" in path.read_text()] == []
+
+
 def test_everything_long_is_in_a_stage_and_each_part_can_start():
     stages = TESTS / "long"
     assert [path.name for path in stages.iterdir() if not path.is_dir()] == []

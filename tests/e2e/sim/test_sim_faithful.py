@@ -1,6 +1,6 @@
 """The feature `faithful` gives the answers of NVIDIA's library, and without it the released ones remain.
 
-tests/nvidia/test_differential.py compares far more calls, but needs that library.
+tests/long/nvidia/test_differential.py compares far more calls, but needs that library.
 """
 
 import contextlib
