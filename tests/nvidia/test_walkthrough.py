@@ -84,7 +84,7 @@ def is_whole(gpu):
     return not (gpu["mig_current"] or gpu["mig_pending"] or gpu["gpu_instances"])
 
 
-@pytest.mark.parametrize("model", ["a100-80gb", pytest.param("h100-80gb-sxm", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("model", ["a100-80gb", "h100-80gb-sxm"])
 def test_the_walkthrough_runs_as_written(box, model):
     host.require("other users", "device filter", "device nodes")
     with Server(box, f"{model}:2") as server:
