@@ -102,6 +102,41 @@ def working():
     until(lambda: not jobs())
 
 
+def idle():
+    notebook = Notebook()
+    cell = notebook.client.execute("model = 1")
+    notebook.output(cell)
+    [job] = jobs()
+    until(lambda: jobs() == {job: "running"})
+
+    def is_shortened():
+        ran = time.time() - json.loads(divvy("show", job, "--json"))["start_wall_us"] / 1e6
+        return subprocess.run(["divvy", "change", str(job), "--time", f"{int(ran) + 4}s"], capture_output=True).returncode == 0
+    until(is_shortened)
+    warning = notebook.output(cell, "time limit")
+    assert "--time +" in warning and "variables are lost" not in warning, warning
+    notebook.output(cell, "variables are lost")
+    assert "variables are lost" in notebook.run("pass")
+    notebook.manager.shutdown_kernel()
+
+
+def restarting():
+    """The test queues a colleague's sweep for the GPU when /run/free/ready exists."""
+    notebook = Notebook()
+    notebook.run("import atexit; x = atexit.register(lambda: open('exited', 'a').write('.'))")
+    open("/run/free/ready", "w").close()
+    until(lambda: "sweep" in queue())
+    for _ in range(2):
+        [old] = jobs()
+        notebook.manager.restart_kernel()
+        notebook.client.wait_for_ready(PATIENCE)
+        assert "NameError" in notebook.run("x") and old not in jobs()
+    assert pathlib.Path("exited").read_text() == "."
+    notebook.manager.restart_kernel()
+    notebook.manager.shutdown_kernel()
+    until(lambda: not jobs())
+
+
 def private():
     """The runtime directory's path is too long for a socket."""
     os.mkdir(runtime := os.path.abspath("r" * 100))

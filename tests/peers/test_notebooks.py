@@ -32,6 +32,20 @@ def test_a_kernel_has_a_gpu_across_interrupt_cancellation_and_restart(lab):
     play(lab, "private")
 
 
+@pytest.mark.slow
+def test_an_idle_notebook_is_warned_of_its_time_limit(lab):
+    play(lab, "idle")
+
+
+@pytest.mark.slow
+def test_a_restart_keeps_the_gpu_from_a_colleague_who_has_the_others(lab):
+    lab.shell("mkdir -m 777 /run/free")
+    lab.divvy("submit", "--gpus", "1", "--card", "gpu2", "--time", "3h", "--", "sleep", "600", user="ben")
+    lab.shell("(until [ -e /run/free/ready ]; do sleep 0.1; done; divvy submit --name sweep --array 1-3 --gpus 1 "
+              "--card gpu3 --time 3h -- sleep 600) >/dev/null 2>&1 &", "ben")
+    play(lab, "restarting")
+
+
 def test_jupyter_run_executes_a_script_in_a_job(lab):
     lab.shell("""echo 'import os; print("job", os.environ["DIVVY_JOB_ID"])' >script.py""", "anna")
     patient_run = "from jupyter_client import runapp; runapp.OUTPUT_TIMEOUT = None; runapp.main()"

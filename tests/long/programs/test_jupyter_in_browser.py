@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import time
 
 import pytest
 
@@ -98,12 +99,15 @@ def test_jupyterlab_explains_the_wait_then_runs_the_cell_on_a_gpu(lab, page):
 
     kernel_menu(page, "Restart Kernel…")
     page.click(".jp-Dialog button", "Restart")
-    until(lambda: jobs(lab) == [], "the restart frees the GPU", every=0.2)
+    until(lambda: lab.divvy("show", str(first["id"]))["state"] == "completed", "the old kernel exits", every=0.2)
+    assert len(jobs(lab)) == 1
     page.wait_text(".jp-StatusBar-TextItem", "| Idle")
     run_cell(page, "print(time)")
     page.wait_text(OUTPUT, "name 'time' is not defined")
-    lab.cancel(lab.divvy("queue")["jobs"][0]["id"])
-    run_cell(page, "pass")
+    [second] = lab.divvy("queue")["jobs"]
+    lab.shell(f"divvy change {second['id']} --time {int(time.time() - second['start_wall_us'] / 1e6) + 20}s")
+    page.wait_text(OUTPUT, "time limit")  # although no cell runs
+    page.screenshot("jupyter-warning")
     page.wait_text(OUTPUT, "variables are lost")
     run_cell(page, "6 * 7")
     until(lambda: "42" in page.texts(OUTPUT), "the cell runs in a new job", every=0.2)

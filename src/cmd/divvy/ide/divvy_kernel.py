@@ -11,6 +11,9 @@ the cells back. Once the job runs, it relays messages unchanged.
 Jupyter starts a kernel for each notebook that is opened, and restarts one that exits. So that an unused
 notebook takes no GPU, only a cell submits a job, and the launcher outlives it.
 
+A restart replaces the launcher, and must not give the GPU away before the notebook can ask for it again.
+The old launcher therefore leaves its job running. The new one submits a job at once, and then ends the old one.
+
 Inside a job that has a GPU, it submits nothing, and becomes ipykernel.
 
 It runs in the user's environment, and may use only what ipykernel depends on.
@@ -20,6 +23,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import glob
 import json
 import os
 import platform
@@ -39,6 +43,8 @@ from jupyter_client.session import DELIM, Session
 
 REQUEST_CHANNELS = ("shell", "control", "stdin")
 ENV_OPTION = "DIVVY_KERNEL_ENV"
+KEPT = "kept"  # in a job's directory: the job is left to the next launcher
+JOB_PORTS = {f"{name}_port": n for n, name in enumerate((*REQUEST_CHANNELS, "iopub", "hb"), 1)}
 JOB_NAME_BYTES = 128
 TICK_S = 0.1
 WHY_EVERY_S = 5
@@ -48,8 +54,11 @@ STOP_S = 2  # Jupyter sends SIGKILL 2.5 s after SIGTERM
 # Runs `divvy run` beside a guard that stops it when the launcher's pipe closes, even by SIGKILL.
 # SIGTERM cancels a waiting job or reaches the kernel. If the kernel ignores it, SIGKILL drops the
 # connection to the supervisor, which then ends the job. $0 is the directory of the connection file.
-GUARD = """exec 3<&0 </dev/null
-(trap '' INT TERM; read -r _ <&3; kill -TERM $$; command -p rm -rf -- "$0"; command -p sleep 6; kill -KILL 0
+# After a restart, the guard first gives the next launcher 30 seconds to remove the file KEPT.
+GUARD = f"""exec 3<&0 </dev/null
+(trap '' INT TERM; read -r _ <&3; tries=300
+while [ -e "$0/{KEPT}" ] && [ $((tries -= 1)) -gt 0 ]; do command -p sleep 0.1; done
+kill -TERM $$; command -p rm -rf -- "$0"; command -p sleep 6; kill -KILL 0
 ) >/dev/null 2>&1 &
 exec "$@" 3<&-"""
 
@@ -149,12 +158,11 @@ class Job:
         # Socket files, because every user can read the output from a TCP port or an abstract socket.
         self.directory = make_directory(os.path.dirname(connection_file))
         address = os.path.join(self.directory, "k")
-        ports = {f"{name}_port": n for n, name in enumerate((*REQUEST_CHANNELS, "iopub", "hb"), 1)}
         path = os.path.join(self.directory, os.path.basename(connection_file))  # tools read the kernel's ID from it
         with open(path, "w", encoding="utf-8") as file:
             unencrypted = {key: value for key, value in connection.items() if not key.startswith("curve_")}
-            json.dump({**unencrypted, **ports, "transport": "ipc", "ip": address}, file)
-        self.sockets = {name: self.connect(name, f"ipc://{address}-{ports[name + '_port']}")
+            json.dump({**unencrypted, **JOB_PORTS, "transport": "ipc", "ip": address}, file)
+        self.sockets = {name: self.connect(name, f"ipc://{address}-{JOB_PORTS[name + '_port']}")
                         for name in (*REQUEST_CHANNELS, "iopub")}
         env = kernel_environment()
         command = [*divvy, "run", "--no-pty", export_variables(env), *options, "--",
@@ -229,6 +237,15 @@ class Job:
             self.interrupted_at = time.monotonic()
             self.process.send_signal(signal.SIGINT)
 
+    def keep(self, connection_file: str, name: str) -> bool:
+        """Leaves the job to the next launcher with this connection file. False: it must be closed."""
+        try:
+            with open(os.path.join(self.directory, KEPT), "w", encoding="utf-8") as file:
+                json.dump({"connection_file": connection_file, "name": name}, file)
+            return True
+        except OSError:
+            return False
+
     def close(self) -> None:
         """Stops the job if it has not ended. The guard finishes what takes too long."""
         assert self.process.stdin and self.process.stderr
@@ -242,6 +259,43 @@ class Job:
         self.process.stderr.close()
         for socket in self.sockets.values():
             socket.close()
+
+
+class KeptJob:
+    """The job of the launcher that a restart has replaced."""
+
+    def __init__(self, directory: str, name: str) -> None:
+        self.directory, self.name = directory, name
+        self.control = Job.connect("control", f"ipc://{directory}/k-{JOB_PORTS['control_port']}")
+        self.deadline: float | None = None  # for its kernel to exit by itself
+
+    @staticmethod
+    def find(connection_file: str) -> KeptJob | None:
+        for parent in (os.path.dirname(connection_file), "/tmp"):
+            for path in glob.glob(os.path.join(glob.escape(parent), "divvy-*", KEPT)):
+                with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
+                    if os.lstat(os.path.dirname(path)).st_uid != os.stat(connection_file).st_uid:
+                        continue
+                    with open(path, encoding="utf-8") as file:
+                        kept = json.load(file)
+                    if kept["connection_file"] == connection_file:
+                        return KeptJob(os.path.dirname(path), kept["name"])
+        return None
+
+    def shut_down(self, session: Session) -> bool:
+        """Asks the kernel once, as Jupyter would have. True when it has had its time."""
+        if self.deadline is None:
+            self.deadline = time.monotonic()
+            with contextlib.suppress(zmq.Again):  # the job still waits
+                self.control.send_multipart(session.serialize(session.msg("shutdown_request", {"restart": True})), zmq.DONTWAIT)
+                self.deadline += STOP_S
+        return time.monotonic() >= self.deadline
+
+    def close(self) -> None:
+        """Its guard then stops what is left."""
+        with contextlib.suppress(OSError):
+            os.unlink(os.path.join(self.directory, KEPT))
+        self.control.close()
 
 
 class Launcher:
@@ -258,9 +312,12 @@ class Launcher:
         self.setup: list[Request] = []  # the editor's code from before the first cell; each job runs it
         self.has_seen_cell = False
         self.notes: list[str] = []  # for the current cell, or else the next
+        self.last_cell: Request | None = None
+        self.kept = KeptJob.find(self.connection_file)
+        self.name = self.kept.name if self.kept else ""  # of its jobs
         self.display: tuple[Request, str] | None = None  # the cell that explains the wait, and its text
         self.next_probe = self.next_why = 0.0
-        self.interrupted = self.terminated = self.shutting_down = False
+        self.interrupted = self.terminated = self.shutting_down = self.restarting = False
 
     def bind(self, name: str) -> Any:
         socket = zmq.Context.instance().socket(zmq.PUB if name == "iopub" else zmq.ROUTER)
@@ -306,6 +363,12 @@ class Launcher:
             self.publish(cell, "stream", name="stderr", text="".join(f"{note}\n" for note in self.notes))
             self.notes = []
 
+    def add_notes(self, notes: list[str]) -> None:
+        """An idle notebook gets them below its last cell. The next cell repeats them, as the page may have been reloaded."""
+        self.notes += notes
+        if notes and self.last_cell and not self.current_cell():
+            self.publish(self.last_cell, "stream", name="stderr", text="".join(f"{note}\n" for note in notes))
+
     def fail(self, requests: list[Request], name: str, lines: list[str]) -> None:
         """The first cell shows the error, and the others are skipped, as after an exception."""
         error = {"ename": name, "evalue": "\n".join(lines), "traceback": lines}
@@ -334,10 +397,11 @@ class Launcher:
     def handle(self, request: Request) -> None:
         self.has_seen_cell |= request.is_cell
         self.shutting_down |= request.kind == "shutdown_request"
+        self.restarting |= request.kind == "shutdown_request" and bool(request.content.get("restart"))
         is_setup = request.kind == "execute_request" and not self.has_seen_cell
         if is_setup:
             self.setup.append(request)
-        if self.job and self.job.ready:
+        if self.job and self.job.ready and not self.restarting:
             self.forward(self.job, request)
         elif request.kind in EMPTY_REPLIES:
             self.reply(request, **EMPTY_REPLIES[request.kind])
@@ -364,6 +428,7 @@ class Launcher:
     def forward(self, job: Job, request: Request) -> None:
         if request.kind == "execute_request":
             self.unanswered[request.header["msg_id"]] = request
+            self.last_cell = request if request.is_cell else self.last_cell
             self.show_notes()
         job.send(request.channel, request.frames)
 
@@ -377,7 +442,14 @@ class Launcher:
     # ---- the job ----
 
     def submit(self) -> Job:
-        return Job(self.divvy, [f"--name={notebook_name(self.setup)}", *self.options], self.connection_file, self.connection)
+        self.name = self.name or notebook_name(self.setup)
+        return Job(self.divvy, [f"--name={self.name}", *self.options], self.connection_file, self.connection)
+
+    def end_kept_job(self, kept: KeptJob) -> None:
+        is_being_submitted = self.job and not (self.job.id or self.job.is_connected())
+        if not is_being_submitted and kept.shut_down(self.session):
+            kept.close()
+            self.kept = None
 
     def ask(self, job: Job, kind: str, **content: Any) -> None:
         """A request of the launcher's own. Its reply has no recipient, and is dropped."""
@@ -427,9 +499,12 @@ class Launcher:
         for channel, socket in job.sockets.items():
             while job.ready and socket.poll(0):
                 self.relay(job, channel)
-        reasons = [*self.notes, *job.read_notes(), *job.log,
-                   f"The kernel's job ended with status {job.process.returncode}, and its variables are lost."
-                   if job.ready else "The kernel did not start."]
+        last_words = [*job.read_notes(), *job.log,
+                      f"The kernel's job ended with status {job.process.returncode}, and its variables are lost."
+                      if job.ready else "The kernel did not start."]
+        reasons = [*self.notes, *last_words]
+        if job.ready and not self.shutting_down:
+            self.add_notes(last_words)
         job.close()
         self.job = None
         self.terminated |= self.shutting_down
@@ -458,7 +533,7 @@ class Launcher:
             if socket in readable:
                 self.relay(job, channel)
         if job.stderr in readable:
-            self.notes += job.read_notes()
+            self.add_notes(job.read_notes())
         if job.process.poll() is not None:
             self.end(job)
         elif job.ready:
@@ -472,13 +547,19 @@ class Launcher:
             if signal.getsignal(number) != signal.SIG_IGN:
                 signal.signal(number, lambda *_: setattr(self, "terminated", True))
         try:
+            if self.kept:
+                self.job = self.submit()
             while not self.terminated and os.getppid() == self.parent:
                 self.poll()
+                if self.kept:
+                    self.end_kept_job(self.kept)
                 if self.interrupted:
                     self.interrupted = False
                     self.interrupt()
         finally:
-            if self.job:
+            if self.kept:
+                self.kept.close()
+            if self.job and not (self.restarting and self.job.keep(self.connection_file, self.name)):
                 self.job.close()
             zmq.Context.instance().destroy()
 
