@@ -17,9 +17,19 @@
 /* Writes to a buffer of PATH_MAX bytes. False if the path is too long. */
 #define FORMAT_PATH(buffer, ...) (snprintf(buffer, PATH_MAX, __VA_ARGS__) < PATH_MAX)
 
+static inline int direct_openat(int at, const char *path, int flags)
+{
+    return (int)syscall(SYS_openat, at, path, flags | O_CLOEXEC, 0600);
+}
+
 static inline int direct_open(const char *path, int flags)
 {
-    return (int)syscall(SYS_openat, AT_FDCWD, path, flags | O_CLOEXEC, 0600);
+    return direct_openat(AT_FDCWD, path, flags);
+}
+
+static inline int direct_rename_in(int at, const char *from, const char *to)
+{
+    return (int)syscall(SYS_renameat2, at, from, at, to, 0);
 }
 
 static inline int direct_fstatat(int at, const char *path, struct stat *ret, int flags)

@@ -44,7 +44,7 @@ static bool resolve(char *path, bool follow, char ret[PATH_MAX])
     return true;
 }
 
-static bool find_entry(struct project_path *p)
+static bool is_in_project(struct project_path *p)
 {
     size_t len = strlen(frozen.project);
     if (strncmp(p->absolute, frozen.project, len) != 0)
@@ -54,7 +54,12 @@ static bool find_entry(struct project_path *p)
         return false;
     p->relative = rest[0] ? rest + 1 : rest;
     p->entry = frozen_find(p->relative);
-    return p->entry && frozen_is_active();
+    return true;
+}
+
+static bool find_entry(struct project_path *p)
+{
+    return is_in_project(p) && p->entry && frozen_is_active();
 }
 
 static bool join(int at, const char *path, char ret[PATH_MAX])
@@ -70,6 +75,14 @@ bool project_path_find(int at, const char *path, bool follow, struct project_pat
 {
     char joined[PATH_MAX];
     return join(at, path, joined) && resolve(joined, follow, ret->absolute) && find_entry(ret);
+}
+
+bool project_path_find_any(int at, const char *path, bool follow, struct project_path *ret)
+{
+    char joined[PATH_MAX];
+    if (!join(at, path, joined) || !resolve(joined, follow, ret->absolute))
+        return false;
+    return is_in_project(ret) && frozen_is_active();
 }
 
 bool project_path_of_directory(int fd, struct project_path *ret)

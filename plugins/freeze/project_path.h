@@ -22,7 +22,9 @@ struct project_path {
  * path has no entry, or if freezing has ended.
  */
 bool project_path_find(int at, const char *path, bool follow, struct project_path *ret);
-/* The same for an open directory. */
+/* The same for any path in the project. Its `entry` may be NULL. */
+bool project_path_find_any(int at, const char *path, bool follow, struct project_path *ret);
+/* As project_path_find, for an open directory. */
 bool project_path_of_directory(int fd, struct project_path *ret);
 
 /* Finds the entry `name` of the directory `p`, which may be missing. */

@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "freeze/direct_calls.h"
+#include "freeze/other_copies.h"
 #include "freeze/unfreeze.h"
 
 #define SECOND_NS UINT64_C(1000000000)
@@ -71,12 +72,18 @@ static bool prepare_directory_write(const struct project_path *p, enum state sta
 
 static bool prepare_write(const struct project_path *p, unsigned use)
 {
+    if (!p->entry) {
+        other_copies_unfreeze(p);
+        return true;
+    }
     enum state state = state_by_contents(p);
     if (p->entry->kind == FREEZE_DIRECTORY)
         return prepare_directory_write(p, state, use);
     bool allowed = p->entry->kind == FREEZE_WATCHED || unfreeze(p, state == EDITED);
     int error = errno;
     frozen_report(p->entry, allowed ? FREEZE_WROTE : FREEZE_REFUSED_WRITE);
+    if (allowed)
+        other_copies_unfreeze(p);
     errno = error;
     return allowed;
 }
@@ -149,10 +156,11 @@ __attribute__((noinline)) static bool choose(int at, const char **path, unsigned
                                              char copy[PATH_MAX])
 {
     struct project_path p;
-    if (!project_path_find(at, *path, !(use & USE_NOFOLLOW), &p))
-        return true;
+    bool follow = !(use & USE_NOFOLLOW);
     if (use & USE_WRITE)
-        return prepare_write(&p, use);
+        return !project_path_find_any(at, *path, follow, &p) || prepare_write(&p, use);
+    if (!project_path_find(at, *path, follow, &p))
+        return true;
     enum state state = use & USE_READ ? state_by_contents(&p) : state_of(p.absolute, p.entry);
     bool gets_copy = needs_copy(p.entry, state, use) && find_copy(&p, copy);
     if (gets_copy)
@@ -176,6 +184,8 @@ static bool may_have_entry(int at, const char *path, unsigned use)
     if (!frozen.reads_copies && use & (USE_NAME | USE_STATUS))
         return false;
     if (frozen_has_name(freeze_last_component(path)))
+        return true;
+    if (use & USE_WRITE && freeze_may_be_setting(path)) /* another snapshot may have it */
         return true;
     return !(use & USE_NOFOLLOW) && is_link(at, path);
 }

@@ -2,7 +2,7 @@
  * version_choice.h - decides whether a call gets a file of the project or its submitted copy.
  *
  * Python, shells and cat read the copies, except below git. Any program's write goes to the project,
- * and unfreezes that file for the jobs of this snapshot.
+ * and unfreezes that file for the jobs of this snapshot, and an untracked setting for all (other_copies.h).
  *
  * An unchanged file is opened in the project, so that locks and open descriptors work as in a shell.
  *

@@ -135,6 +135,32 @@ static void warn_of_words(struct job_snapshot *s, const char *cwd, const char *t
         warn_of_word(s, cwd, word);
 }
 
+static bool was_named(const struct job_snapshot *s, const char *relative)
+{
+    for (char **path = s->unfrozen; path && *path; path++) {
+        auto_free char *named = frozen_relative_path(s->dir, *path);
+        if (text_same(named, relative))
+            return true;
+    }
+    return false;
+}
+
+/* A command need not name the settings that it reads, as with Hydra's +experiment=new. It warns once. */
+static void warn_of_newest_setting(struct job_snapshot *s)
+{
+    auto_free char *newest = take_ptr(s->project.left_out.newest);
+    size_t others = s->project.left_out.count - 1;
+    if (!newest || (!others && was_named(s, newest)))
+        return;
+    auto_free char *more = others ? text_fmt(" and %zu older", others) : text_dup("");
+    text_make_printable(newest);
+    subcommand_note(
+        "the frozen copy leaves out untracked settings, so later edits reach the job: "
+        "%s%s; git add those that the job reads and submit it again, and let git ignore "
+        "results",
+        newest, more);
+}
+
 /* A batch script itself is submitted with the job. */
 static void warn_of_unfrozen_source(struct job_snapshot *s, const struct job_command *job,
                                     const char *params)
@@ -211,6 +237,7 @@ int job_freeze_apply(const struct session *session, struct job_snapshot *s, stru
             "--freeze: %.200s is outside the project %.200s; submit each project's jobs separately",
             spec->cwd, s->project.root);
     warn_of_unfrozen_source(s, &spec->command, spec->params);
+    warn_of_newest_setting(s);
     free((char *)spec->freeze);
     spec->freeze = text_dup(s->dir);
     return 0;
@@ -224,6 +251,7 @@ int job_freeze_renew(const struct session *session, struct job_snapshot *s,
     if (r < 0)
         return r;
     warn_of_copy(s, v, change);
+    warn_of_newest_setting(s);
     json_put(change, "snapshot",
              json_pack("{ss*sssb}", "from", v->freeze, "to", s->dir, "freeze", true));
     return 0;

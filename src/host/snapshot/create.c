@@ -71,7 +71,8 @@ static int hash_files(const struct project_files *p, uint64_t *ret, struct err *
         hash = hash_add(hash, &st.st_mode, sizeof st.st_mode);
         hash = hash_add(hash, data, (size_t)entry->size);
     }
-    *ret = hash_list(hash_list(hash, &p->watched), &p->packages);
+    hash = hash_list(hash_list(hash, &p->watched), &p->packages);
+    *ret = hash_list(hash, &p->untracked);
     return 0;
 }
 
@@ -136,9 +137,25 @@ static int flush_copies(const struct project_files *p, const char *dir, struct e
     return r < 0 ? r : flush(dir, "tree", e);
 }
 
+static int mark_untracked(const struct manifest *untracked, const char *dir, int fd, struct err *e)
+{
+    int r = 0;
+    if (untracked->count && mkdirat(fd, FREEZE_UNTRACKED, ACCESSPERMS) < 0)
+        return err_sys(e, "cannot write to %.200s", dir);
+    for (size_t i = 0; r == 0 && i < untracked->count; i++) {
+        const struct manifest_entry *file = untracked->entries[i];
+        auto_free char *mark = text_fmt(FREEZE_UNTRACKED_FORMAT, dir, freeze_hash(file->path));
+        if (file->size != MANIFEST_DIRECTORY) /* only people read the contents */
+            r = write_file(mark, file->path, strlen(file->path), 0600, e);
+    }
+    return r;
+}
+
 static int write_frozen_lists(const struct project_files *p, const char *dir, int fd, struct err *e)
 {
     int r = frozen_write_checksum(dir, &p->files, e);
+    if (r == 0)
+        r = mark_untracked(&p->untracked, dir, fd, e);
     if (r == 0 && p->commit)
         r = file_replace(fd, FROZEN_COMMIT, p->commit, strlen(p->commit), 0600, e);
     if (r == 0)

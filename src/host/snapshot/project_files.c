@@ -137,6 +137,21 @@ static void add_package(struct project_files *p, const char *name)
         manifest_add(&p->packages, dirname(copy), NULL);
 }
 
+static void add_untracked_setting(struct project_files *p, const char *name, const struct stat *st,
+                                  bool selected)
+{
+    int64_t changed_ns = manifest_time_ns(st->st_mtim);
+    if (manifest_find(&p->files, name))
+        manifest_add(&p->untracked, name, st);
+    if (selected)
+        return;
+    if (p->left_out.count++ && changed_ns <= p->left_out.newest_ns)
+        return;
+    free(p->left_out.newest);
+    p->left_out.newest = text_dup(name);
+    p->left_out.newest_ns = changed_ns;
+}
+
 static void freeze_or_watch(struct project_files *p, struct freeze_selection *selection,
                             const char *path, const struct stat *st, bool tracked)
 {
@@ -146,6 +161,8 @@ static void freeze_or_watch(struct project_files *p, struct freeze_selection *se
         add_package(p, name);
     if (selected && S_ISREG(st->st_mode))
         add_file(p, path, st);
+    if (!tracked && S_ISREG(st->st_mode) && file_kind_of(name) == FILE_SETTINGS)
+        add_untracked_setting(p, name, st, selected);
     if (!S_ISDIR(st->st_mode) && !manifest_find(&p->files, name))
         add_watched(p, name, st);
 }
@@ -272,8 +289,10 @@ void project_files_done(struct project_files *p)
     free(p->parent);
     free(p->commit);
     free(p->first_large);
+    free(p->left_out.newest);
     manifest_done(&p->files);
     manifest_done(&p->watched);
     manifest_done(&p->packages);
+    manifest_done(&p->untracked);
     *p = (struct project_files){ .freezes = p->freezes };
 }

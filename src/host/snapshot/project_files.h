@@ -24,11 +24,17 @@ struct project_files {
     char *commit;            /* with `freezes`: git's HEAD; NULL before the first commit */
     struct manifest files;   /* below `parent` */
     struct manifest watched; /* likewise; only with `freezes` */
-    struct manifest packages; /* likewise: the directories with tracked Python files */
-    size_t count;             /* without directories */
+    struct manifest packages;  /* likewise: the directories with tracked Python files */
+    struct manifest untracked; /* likewise: the settings in `files` that git does not track */
+    size_t count;              /* without directories */
     uint64_t bytes;
     size_t large;      /* files that were left out for their size */
     char *first_large; /* below `root`; NULL: none */
+    struct {
+        size_t count;
+        char *newest; /* below `root`; NULL: none */
+        int64_t newest_ns;
+    } left_out; /* with `freezes`: the untracked settings that `git add` would get copied */
 };
 
 /*

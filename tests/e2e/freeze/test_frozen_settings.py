@@ -80,3 +80,52 @@ def test_the_submission_names_each_setting_that_stays_unfrozen(divvy, project):
     assert named("--again", 1, "--", "cat", "{c}.yaml", "new/{seed}.yaml") == ["new/1.yaml"]
     git(project.path, "add", "new/c.yaml")
     assert named(*sweep) == []
+
+
+def test_the_submission_names_the_newest_setting_that_it_leaves_out(divvy, project):
+    def said():
+        return divvy.run("submit", "--freeze", "--hold", "--", "sh", "train.sh", "+experiment=new", cwd=project.path).stderr
+
+    project.commit({"train.sh": "", "conf/config.yaml": ""})
+    project.write(dict.fromkeys(("a/best.yaml", "conf/experiment/new.yaml", "runs/best.yaml", "ignored/x.yaml"), ""))
+    project.shell("touch -d '1 hour ago' a/best.yaml runs/best.yaml")
+    assert re.search(r"conf/experiment/new.yaml and 2 older; git add", said())
+    git(project.path, "add", ".")
+    assert "leaves out" not in said()
+
+
+KEEP_THE_BETTER = """old=$(cat best.yaml) || old=0
+if [ "$1" -gt "$old" ]; then echo "$1" >best.pt; echo "$1" >new && mv new best.yaml; fi
+"""
+
+
+@pytest.mark.parametrize("is_older_than_the_file", [False, True])
+def test_a_job_reads_the_untracked_score_that_another_frozen_job_has_written(project, is_older_than_the_file):
+    project.commit({"train.sh": KEEP_THE_BETTER})
+    if not is_older_than_the_file:
+        project.shell("sh train.sh 4")
+    better = project.hold("--", "sh", "train.sh", "9")
+    project.shell("sh train.sh 5")
+    worse = project.hold("--", "sh", "train.sh", "6")
+    for job in better, worse:
+        project.finish(job)
+    assert project.read("best.pt") == "9\n"
+    assert re.search("another frozen job wrote.*best.yaml", project.advice(worse))
+    assert "another frozen job" not in project.advice(better)
+
+    later = project.hold("--", "cat", "best.yaml")
+    project.write({"best.yaml": "edited\n"})
+    assert project.finish(later).splitlines()[-1] == "9"
+
+
+def test_a_write_unfreezes_only_untracked_settings_in_other_copies(project):
+    suffixes = "yaml yml toml ini cfg conf gin jsonnet config.json".split()
+    untracked, others = [f"conf/new.{suffix}" for suffix in suffixes], ["conf/base.yaml", "new.sh"]
+    project.commit({"conf/base.yaml": "submitted\n"})
+    writer = project.hold_script(f"for file in {' '.join(untracked + others)}; do echo written >$file; done")
+    project.write(dict.fromkeys([*untracked, "new.sh"], "submitted\n"))
+    reader = project.hold("--", "cat", *untracked, *others)
+    project.finish(writer)
+    seen = [line for line in project.finish(reader).splitlines() if not line.startswith("divvy:")]
+    assert seen == ["written"] * len(untracked) + ["submitted"] * len(others)
+    assert project.remove(reader).returncode == 0

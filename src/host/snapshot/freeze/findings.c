@@ -26,6 +26,12 @@ static void add(const struct survey *s, enum frozen_finding kind, const char *pa
         text_addf(&s->found->of[kind].names, "%s%.150s", before ? ", " : "", path);
 }
 
+static bool is_written_by_other(const struct survey *s, const struct freeze_entry *entry)
+{
+    auto_free char *mark = text_fmt(FREEZE_OTHERS_MARK_FORMAT, s->snapshot->dir, entry->path_hash);
+    return entry->kind == FREEZE_SETTINGS && access(mark, F_OK) == 0;
+}
+
 static void examine_file(const struct survey *s, const struct manifest_entry *file)
 {
     static const uint8_t no_facts[FREEZE_FACTS_MAX];
@@ -40,11 +46,14 @@ static void examine_file(const struct survey *s, const struct manifest_entry *fi
         add(s, FOUND_KEPT_EDIT, file->path);
     else if (entry->facts[FREEZE_WROTE] && freeze_is_copied_file(entry))
         add(s, FOUND_WRITTEN, file->path);
-    if (entry->facts[FREEZE_READ_CURRENT])
+    bool by_other = is_written_by_other(s, entry);
+    if (by_other)
+        add(s, FOUND_WRITTEN_BY_OTHER, file->path);
+    else if (entry->facts[FREEZE_READ_CURRENT])
         add(s, FOUND_READ_CURRENT, file->path);
     if (entry->facts[FREEZE_READ_SUBMITTED])
         add(s, FOUND_READ_SUBMITTED, file->path);
-    bool unseen = memcmp(entry->facts, no_facts, sizeof no_facts) == 0;
+    bool unseen = !by_other && memcmp(entry->facts, no_facts, sizeof no_facts) == 0;
     if (unseen && frozen_snapshot_differs(s->snapshot, file))
         add(s, freeze_is_copied_file(entry) ? FOUND_UNREAD_FROZEN : FOUND_NOT_FROZEN, file->path);
 }

@@ -10,6 +10,8 @@
  *     checksum    the hash of the copies
  *     commit      the ID of git's HEAD; missing before the first commit, and in snapshots of 0.6.0
  *     written/    a file for each path that a job has written, which is then no longer frozen
+ *     untracked/  a file for each copy of an untracked setting; a job of another snapshot that writes
+ *                 the setting moves it to written/, and adds a second file there
  *     kept/       the later edits that such a write has replaced
  *     job-*       the table of a running job; freezing ends when it is removed
  *     remove, local/, servers/    as in manifest.h
@@ -36,6 +38,9 @@
 #define FREEZE_WRITTEN "written"
 #define FREEZE_KEPT "kept"
 #define FREEZE_MARK_FORMAT "%s/" FREEZE_WRITTEN "/%016" PRIx64 /* snapshot, path_hash */
+#define FREEZE_OTHERS_MARK_FORMAT FREEZE_MARK_FORMAT ".other"
+#define FREEZE_UNTRACKED "untracked"
+#define FREEZE_UNTRACKED_FORMAT "%s/" FREEZE_UNTRACKED "/%016" PRIx64
 
 enum freeze_kind { FREEZE_SETTINGS, FREEZE_DIRECTORY, FREEZE_WATCHED, FREEZE_SCRIPT };
 
@@ -66,6 +71,18 @@ static inline const char *freeze_last_component(const char *path)
 {
     const char *slash = strrchr(path, '/');
     return slash ? slash + 1 : path;
+}
+
+/* True for the suffixes of FILE_SETTINGS (host/snapshot/file_kind.h). */
+static inline bool freeze_may_be_setting(const char *path)
+{
+    static const char *const suffixes[] = { ".yaml", ".yml", ".toml",    ".ini", ".cfg",
+                                            ".conf", ".gin", ".jsonnet", ".json" };
+    const char *suffix = strrchr(path, '.');
+    for (size_t i = 0; suffix && i < sizeof suffixes / sizeof *suffixes; i++)
+        if (strcmp(suffix, suffixes[i]) == 0)
+            return true;
+    return false;
 }
 
 static inline uint64_t freeze_hash(const char *text)
