@@ -215,18 +215,6 @@ void reservation_drop(struct sched *s, size_t at)
     on_refusals_outdated(s);
 }
 
-void reservation_started(struct sched *s, const struct entry *e, const struct placement *place)
-{
-    size_t at = reservation_find(s, e);
-    struct freed_capacity before = s->timed_reservations.fresh;
-    if (at == SIZE_MAX)
-        return;
-    bool same = place && reservation_same_place(&s->timed_reservations.list[at].place, place);
-    reservation_drop(s, at);
-    if (same)
-        s->timed_reservations.fresh = before;
-}
-
 void reservation_drop_of(struct sched *s, const struct entry *e)
 {
     size_t at = reservation_find(s, e);

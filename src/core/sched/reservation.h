@@ -134,8 +134,6 @@ struct reservation reservation_pop_tentative(struct sched *s);
 bool reservation_claim_preempted(struct sched *s, struct entry *e, const struct placement *place,
                                  struct now now);
 void reservation_drop(struct sched *s, size_t at);
-/* Drops the reservation, if any, of a job that has started at `place`. */
-void reservation_started(struct sched *s, const struct entry *e, const struct placement *place);
 /* Like reservation_drop, but the job keeps its position. */
 void reservation_suspend(struct sched *s, size_t at);
 /* Keep records the job's position. Drop forgets the position and the job's start estimate. */

@@ -322,7 +322,6 @@ void sched_start(struct sched *s, uint64_t id, const struct placement *place, ui
     assert(e && e->state != ENTRY_RUNNING);
     struct fairshare_leaf *l = e->group->leaf;
     struct running_job *r = mem_new(sizeof *r);
-    reservation_started(s, e, place);
     spare_demand_record_start(s, id);
     leave_pending(s, e);
     fairshare_leaf_settle(s, l, since_us);
