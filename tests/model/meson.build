@@ -1,5 +1,7 @@
 # The suite `slow` is left out of plain scripts/check.
 
+drop_caches_dep = declare_dependency(sources: 'drop_caches.c')
+
 # One line per model test: model_<name>.c and the modules that it links. Each prints its seed.
 model_tests = {
   'behind': [sched_dep, messages_dep],
@@ -11,7 +13,7 @@ model_tests = {
   'place': plan_dep,
   'quotas': [sched_dep, messages_dep],
   'replicas': [sched_dep, messages_dep],
-  'sched': [sched_dep, messages_dep],
+  'sched': [sched_dep, messages_dep, drop_caches_dep],
   'service': service_dep,
   'shares': replay_dep,
 }
@@ -39,6 +41,13 @@ endforeach
 test('model line', hermetic,
   args: executable('model_line', 'model_line.c', dependencies: [sched_dep, test_dep],
     link_args: ['-Wl,--wrap=priority_next', '-Wl,--wrap=priority_first_of_query']),
+  suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
+
+# Switches off the caches that last for only one decision.
+test('model caches', hermetic,
+  args: executable('model_caches', 'model_caches.c',
+    dependencies: [sched_dep, messages_dep, drop_caches_dep, test_dep],
+    link_args: ['-Wl,--wrap=priority_next', '-Wl,--wrap=query_cache_set_representative']),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
 # Counts the calls to place_count_tasks() during victim selection.

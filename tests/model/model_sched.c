@@ -20,6 +20,7 @@
 #include "core/sched/bookings/sched_bookings.h"
 #include "core/sched/extension/time_extension.h"
 #include "core/sched/order/next_job.h"
+#include "model/drop_caches.h"
 
 #define STREAMS 250
 #define EVENTS 70
@@ -72,6 +73,7 @@ static bool some_are_shared; /* servers include shared GPUs */
 static bool batch_shares;    /* at most three batch jobs share a GPU */
 static bool some_have_terms; /* the shim is on, and shares have guarantees, MPS or no shim */
 static bool some_are_booked; /* streams include bookings and extensions */
+static bool without_caches;  /* they are dropped before each decision */
 
 /* What the streams have covered. */
 static struct {
@@ -862,6 +864,13 @@ static int64_t next_booking_moment(const struct world *w)
 
 /* ---- a cycle ---- */
 
+static bool decide(struct world *w, struct sched_decision *ret)
+{
+    if (without_caches)
+        drop_caches(w->queue);
+    return sched_next(w->queue, &w->inv, w->now, ret) > 0;
+}
+
 static void cycle(struct world *w)
 {
     struct sched_decision d;
@@ -869,7 +878,7 @@ static void cycle(struct world *w)
     release_due(w);
     run_bookings(w);
     sched_cycle(w->queue, w->now);
-    while (!w->wrong && sched_next(w->queue, &w->inv, w->now, &d) > 0) {
+    while (!w->wrong && decide(w, &d)) {
         start(w, &d, 0);
         sched_decision_done(&d);
     }
@@ -1290,8 +1299,11 @@ static void check_stream(uint64_t seed)
         bad = play(&st, true, &first);
         fail_msg("stream %" PRIu64 ", shrunk to %zu events: a job %s", seed, st.count, bad);
     }
-    assert_null(play(&st, false, &again));
-    assert_true(first == again);
+    without_caches = true;
+    bad = play(&st, false, &again);
+    without_caches = false;
+    if (bad || first != again)
+        fail_msg("stream %" PRIu64 " has another schedule without the scheduler's caches", seed);
 }
 
 static void random_streams_keep_every_promise(void **state)
