@@ -11,9 +11,6 @@ void drop_caches(struct sched *s)
 {
     for (struct fit_query *q = s->queries; q; q = q->next)
         q->gpu_models = 0;
-    for (size_t i = 0; i < s->leaf_count; i++)
-        for (struct job_group *g = s->leaves[i]->groups; g; g = g->next)
-            g->within = NULL;
     on_weights_changed(s);
     on_job_end_moved(s);
     on_replicas_changed(s);

@@ -210,13 +210,22 @@ static uint32_t take_by_task(struct search_space *s, const struct request *r, bo
 }
 
 /*
+ * True if the request's tasks may get whole GPUs although one task alone would not: it asks for
+ * memory and compute for several tasks, and the slices and shares may never suffice for all.
+ */
+static bool may_add_whole_gpus(const struct request *r)
+{
+    return r->count > 1 && r->mem_bytes && r->compute_ppm && !r->mps && !r->no_shim;
+}
+
+/*
  * A shared GPU gives a request for compute a share while the shim is on, and itself otherwise. So
  * that a pending job can start either way, whole GPUs make up for parts that can never be enough.
  */
 static bool needs_whole_gpus_too(const struct search_space *s, const struct request *r, bool mixed)
 {
     bool shared = false;
-    for (size_t i = 0; place_may_add_whole_gpus(r) && i < s->gpu_count; i++)
+    for (size_t i = 0; may_add_whole_gpus(r) && i < s->gpu_count; i++)
         shared = shared || s->gpus[i].from->mode == MODE_SHARED;
     if (!shared)
         return false;

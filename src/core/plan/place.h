@@ -84,15 +84,6 @@ uint32_t place_count_tasks(const struct inventory *inv, const struct request *r,
 enum place_verdict place_possible(const struct inventory *inv, const struct request *r,
                                   const struct place_rules *rules, struct reason *ret_why);
 
-/*
- * True if the request's tasks may get whole GPUs although one task alone would not: it asks for
- * memory and compute for several tasks, and the slices and shares may never suffice for all.
- */
-static inline bool place_may_add_whole_gpus(const struct request *r)
-{
-    return r->count > 1 && r->mem_bytes && r->compute_ppm && !r->mps && !r->no_shim;
-}
-
 /* True if the installed GPUs can serve the request only with a mix of models. */
 bool place_mixes_models(const struct inventory *inv, const struct request *r);
 

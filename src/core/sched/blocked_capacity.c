@@ -497,9 +497,6 @@ static void refresh_levels(struct sched *s, const struct inventory *inv, struct 
         return;
     b->stale = false;
     list_steps(s, recall_delay_us(inv), now);
-    ARRAY_ROOM(b->levels, b->level_alloc, (b->step_count + 1) * (inv->gpu_count + 1));
-    ARRAY_ROOM(b->made, b->made_alloc, b->step_count + 1);
-    memset(b->made, 0, (b->step_count + 1) * sizeof *b->made);
 }
 
 size_t reservation_level(struct sched *s, const struct inventory *inv, int64_t limit_us,
@@ -528,18 +525,15 @@ const struct reserved_capacity *reserved_capacity_at_level(struct sched *s,
     if (!b->count && !s->windows.count)
         return NULL;
     assert(level <= b->step_count);
-    struct reserved_capacity *kept = &b->levels[level * inv->gpu_count];
-    if (!b->made[level]) {
-        struct reservation_window sp = { .from_us = now.boot_us,
-                                         .until_us = later(now.boot_us,
-                                                           reservation_level_us(s, level, now)),
-                                         .without = SIZE_MAX,
-                                         .first = SIZE_MAX,
-                                         .now = true };
-        reserved_capacity_compute(s, inv, &sp, kept);
-        b->made[level] = true;
-    }
-    return kept;
+    int64_t limit_us = reservation_level_us(s, level, now);
+    struct reservation_window sp = { .from_us = now.boot_us,
+                                     .until_us = later(now.boot_us, limit_us),
+                                     .without = SIZE_MAX,
+                                     .first = SIZE_MAX,
+                                     .now = true };
+    ARRAY_ROOM(b->at_level, b->at_level_alloc, inv->gpu_count + 1);
+    reserved_capacity_compute(s, inv, &sp, b->at_level);
+    return b->at_level;
 }
 
 const struct reserved_capacity *reserved_capacity_for_query(struct sched *s,

@@ -211,7 +211,6 @@ bool job_group_has_local_priority(const struct job_group *sh)
 static void update_waiting(struct job_group *sh)
 {
     struct heap *waiting = &sh->query->waiting;
-    sh->within = NULL;
     sh->shortest_us = sh->root ? sh->root->shortest_us : INT64_MAX;
     if (!sh->root)
         heap_remove(waiting, &sh->slot);
@@ -259,11 +258,7 @@ void job_group_dequeue(struct entry *e)
         sh->leaf->first = find_first(sh->leaf);
 }
 
-struct entry *job_group_first_within(struct job_group *sh, int64_t limit_us)
+struct entry *job_group_first_within(const struct job_group *sh, int64_t limit_us)
 {
-    if (sh->within && sh->within_us <= limit_us && limit_us < sh->within_until_us)
-        return sh->within;
-    sh->within = job_tree_first_within(sh->root, limit_us, &sh->within_until_us);
-    sh->within_us = sh->within->limit_us;
-    return sh->within;
+    return job_tree_first_within(sh->root, limit_us);
 }

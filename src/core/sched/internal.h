@@ -137,9 +137,6 @@ struct job_group {
     struct limit_counter **counters; /* see limit_counter.h */
     struct node_share node;          /* the CPUs and RAM that each job requests */
     struct entry *root;              /* tree of pending jobs */
-    struct entry *within;            /* cached result of job_group_first_within; NULL: none */
-    int64_t within_until_us;         /* the cache is valid for limits below this */
-    int64_t within_us;               /* and at or above this */
     uint32_t jobs;                   /* number of jobs in any state */
     uint32_t slot;                   /* index in query->waiting */
     uint64_t oversized;              /* the cycle in which its placement alone exceeded a limit */
@@ -287,14 +284,12 @@ struct sched {
     unsigned int rounds;             /* restarts within one sched_next */
     struct priority_heap_item *line; /* heap of leaves, highest priority first */
     size_t line_count, line_alloc;
-    uint64_t heap_serial;  /* number of heaps built so far */
-    uint64_t heap_cycle;   /* the cycle in which the last one was built */
-    bool heap_stale;       /* priorities have changed since it was built */
-    bool rank_stale;       /* the fair-share tree needs ranking */
-    bool heap_has_blocked; /* some of its leaves may have no candidate left */
-    size_t heap_misses;    /* leaves examined since then that were not first after all */
-    size_t gpus;           /* number of GPUs in this cycle's inventory */
-    struct map refused;    /* failed placements by signature; cleared when reservations change */
+    uint64_t heap_serial; /* number of heaps built so far */
+    uint64_t heap_cycle;  /* the cycle in which the last one was built */
+    bool heap_stale;      /* priorities have changed since it was built */
+    bool rank_stale;      /* the fair-share tree needs ranking */
+    size_t gpus;          /* number of GPUs in this cycle's inventory */
+    struct map refused;   /* failed placements by signature; cleared when reservations change */
     struct map representatives;     /* queries whose result applies to all equivalent ones */
     uint64_t representative_serial; /* incremented when that map changes; from 1 */
     uint64_t gpu_models;            /* hash of this cycle's GPU models; 0: not yet computed */
@@ -397,8 +392,8 @@ bool job_group_has_local_priority(const struct job_group *sh);
 /* Insert into and remove from the group's tree of pending jobs that are not held. */
 void job_group_enqueue(struct entry *e);
 void job_group_dequeue(struct entry *e);
-/* Returns the first job with at most this time limit, which must exist. The result is cached. */
-struct entry *job_group_first_within(struct job_group *sh, int64_t limit_us);
+/* Returns the first job with at most this time limit, which must exist. */
+struct entry *job_group_first_within(const struct job_group *sh, int64_t limit_us);
 
 /* ---- order apart from fair-share (order/precedence.c, order/next_job.c) ---- */
 

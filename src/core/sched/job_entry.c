@@ -153,27 +153,15 @@ struct entry *job_tree_first(struct entry *root)
     return root;
 }
 
-static void least(int64_t *us, int64_t other_us)
+struct entry *job_tree_first_within(struct entry *root, int64_t limit_us)
 {
-    if (other_us < *us)
-        *us = other_us;
-}
-
-struct entry *job_tree_first_within(struct entry *root, int64_t limit_us, int64_t *ret_until_us)
-{
-    int64_t before_us = INT64_MAX;
-    while (shortest(root) <= limit_us && root) {
-        if (shortest(root->left) <= limit_us && root->left) {
+    while (root && shortest(root) <= limit_us) {
+        if (root->left && shortest(root->left) <= limit_us)
             root = root->left;
-            continue;
-        }
-        least(&before_us, shortest(root->left));
-        if (root->limit_us <= limit_us) {
-            *ret_until_us = before_us;
+        else if (root->limit_us <= limit_us)
             return root;
-        }
-        least(&before_us, root->limit_us);
-        root = root->right;
+        else
+            root = root->right;
     }
     return NULL;
 }

@@ -71,11 +71,8 @@ struct entry *job_tree_insert(struct entry *root, struct entry *e);
 struct entry *job_tree_remove(struct entry *root, struct entry *e);
 
 struct entry *job_tree_first(struct entry *root); /* NULL: empty */
-/*
- * Returns the first job with a time limit of at most `limit_us`, or NULL. The result is the same
- * for every limit from the job's own up to, but excluding, `ret_until_us`.
- */
-struct entry *job_tree_first_within(struct entry *root, int64_t limit_us, int64_t *ret_until_us);
+/* Returns the first job with a time limit of at most `limit_us`, or NULL. */
+struct entry *job_tree_first_within(struct entry *root, int64_t limit_us);
 /* Returns the job at this zero-based position, or NULL. */
 struct entry *job_tree_at(struct entry *root, uint32_t before);
 /* Counts the jobs that precede `e`. */

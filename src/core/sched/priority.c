@@ -315,8 +315,6 @@ static void begin(struct sched *s)
     ARRAY_ROOM(s->line, s->line_alloc, s->leaf_count + 1);
     s->line_count = 0;
     s->heap_serial++;
-    s->heap_has_blocked = false;
-    s->heap_misses = 0;
 }
 
 static void add(struct sched *s, struct fairshare_leaf *l, struct priority_key best)
@@ -349,9 +347,8 @@ static void add_group(struct sched *s, const struct inventory *inv, struct job_g
         s->line[l->at].best = st;
 }
 
-/* Adds the leaves with a job that can still be tried, from the heap with serial `from` (0: any). */
-static void add_candidates(struct sched *s, const struct inventory *inv, uint64_t from,
-                           struct now now)
+/* Adds the leaves with a job that can still be tried. */
+static void add_candidates(struct sched *s, const struct inventory *inv, struct now now)
 {
     for (struct fit_query *q = s->queries; q; q = q->next) {
         enum fit_result answer = fit_query_result(s, q);
@@ -360,18 +357,17 @@ static void add_candidates(struct sched *s, const struct inventory *inv, uint64_
             continue;
         struct job_group *sh;
         for (size_t i = 0; (sh = heap_next_at_most(&q->waiting, most, &i));)
-            if (!from || sh->leaf->line == from || sh->leaf->line == s->heap_serial)
-                add_group(s, inv, sh, now);
+            add_group(s, inv, sh, now);
     }
 }
 
-/* True if add_candidates would cost more than visiting this many leaves. */
-static bool many_candidates(const struct sched *s, size_t leaves)
+/* True if add_candidates would cost more than visiting every leaf. */
+static bool many_candidates(const struct sched *s)
 {
     size_t n = 0;
-    for (struct fit_query *q = s->queries; q && n <= leaves; q = q->next)
+    for (struct fit_query *q = s->queries; q && n <= s->leaf_count; q = q->next)
         n += fit_query_result(s, q) == FIT_UNKNOWN ? q->waiting.count : 0;
-    return n > leaves;
+    return n > s->leaf_count;
 }
 
 static void sort(struct sched *s)
@@ -386,7 +382,7 @@ static void sort(struct sched *s)
  */
 static void build_heap(struct sched *s, const struct inventory *inv, struct now now)
 {
-    bool all = many_candidates(s, s->leaf_count);
+    bool all = many_candidates(s);
     begin(s);
     s->heap_stale = false;
     if (all || s->heap_cycle != s->cycle)
@@ -395,37 +391,13 @@ static void build_heap(struct sched *s, const struct inventory *inv, struct now 
     if (all)
         add_all(s);
     else
-        add_candidates(s, inv, 0, now);
-    sort(s);
-}
-
-/* Removes the leaves that have nothing left to try. */
-static void narrow(struct sched *s, const struct inventory *inv, struct now now)
-{
-    uint64_t from = s->heap_serial;
-    if (many_candidates(s, s->line_count)) {
-        s->heap_has_blocked = false;
-        return;
-    }
-    begin(s);
-    add_candidates(s, inv, from, now);
+        add_candidates(s, inv, now);
     sort(s);
 }
 
 static void pop_leaf(struct sched *s)
 {
-    s->line[0].leaf->line = 0;
     s->line[0] = s->line[--s->line_count];
-}
-
-/* Narrows the heap once the misses have cost about as much as rebuilding it. */
-static void note_miss(struct sched *s, const struct inventory *inv, struct now now)
-{
-    s->heap_misses++;
-    if (s->heap_has_blocked && s->heap_misses >= s->query_count + s->line_count / 8)
-        narrow(s, inv, now);
-    else if (s->line_count)
-        sink(s, 0);
 }
 
 struct entry *priority_next(struct sched *s, const struct inventory *inv, struct now now)
@@ -441,7 +413,8 @@ struct entry *priority_next(struct sched *s, const struct inventory *inv, struct
             pop_leaf(s);
         if (best.entry && is_first(s))
             return best.entry;
-        note_miss(s, inv, now);
+        if (s->line_count)
+            sink(s, 0);
     }
     return NULL;
 }

@@ -14,8 +14,7 @@ void reservations_done(struct reservations *b)
     for (size_t i = 0; i < b->count; i++)
         placement_done(&b->list[i].place);
     free(b->steps);
-    free(b->levels);
-    free(b->made);
+    free(b->at_level);
     free(b->scratch);
 }
 
@@ -207,7 +206,7 @@ bool reservation_claim_preempted(struct sched *s, struct entry *e, const struct 
 void reservation_drop(struct sched *s, size_t at)
 {
     struct reservations *b = &s->timed_reservations;
-    reservation_note_freed(s, &b->list[at].place, b->list[at].until_us);
+    reservation_note_freed(s, b->list[at].until_us);
     uncount(s, &b->list[at]);
     placement_done(&b->list[at].place);
     b->count--;
@@ -239,7 +238,7 @@ static void assign(struct sched *s, size_t at, struct entry *e)
     struct reservation *b = &s->timed_reservations.list[at];
     int64_t until_us = later(b->from_us, e->limit_us);
     if (until_us < b->until_us)
-        reservation_note_freed(s, &b->place, b->until_us); /* the rest is free for later ones */
+        reservation_note_freed(s, b->until_us); /* the rest is free for later ones */
     reservation_set_job(s, at, e);
     b->successor = 0;
     b->outdated = true;

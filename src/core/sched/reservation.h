@@ -47,19 +47,14 @@ struct suspended_reservation {
     uint64_t serial;
 };
 
-/* Capacity that has been released, so that earlier starts may be possible on these GPUs. */
-struct freed_capacity {
-    uint64_t gpus;    /* bit mask of ordinals, modulo 64 */
-    int64_t until_us; /* only for starts before this time */
-};
-
 struct reservations {
     struct reservation list[SCHED_RESERVATIONS_MAX]; /* in order of precedence */
     size_t count;
-    bool dropped;                /* the list changed, so cached results may be stale */
-    struct freed_capacity fresh; /* since the last update */
-    uint64_t digest;             /* digest of the GPU state at the last update */
-    bool shim;                   /* the shim was available then */
+    bool dropped; /* the list changed, so cached results may be stale */
+    int64_t
+        freed_until_us; /* capacity freed since the last update allows starts before this time */
+    uint64_t digest;    /* digest of the GPU state at the last update */
+    bool shim;          /* the shim was available then */
     struct suspended_reservation lost[SCHED_RESERVATIONS_MAX]; /* by serial */
     size_t lost_count;
     uint64_t last_serial;
@@ -67,9 +62,8 @@ struct reservations {
     bool stale;
     int64_t *steps; /* future times, ascending; a job that ends after steps[k] has level k + 1 */
     size_t step_count, step_alloc;
-    struct reserved_capacity *levels; /* gpu_count entries per level */
-    bool *made;                       /* per level: computed */
-    size_t level_alloc, made_alloc;
+    struct reserved_capacity *at_level; /* the result of reserved_capacity_at_level */
+    size_t at_level_alloc;
     struct reserved_capacity *scratch;
     size_t scratch_alloc;
 };
@@ -82,7 +76,7 @@ size_t reservation_level(struct sched *s, const struct inventory *inv, int64_t l
 /* Returns the longest time limit in a level; INT64_MAX for the last level. */
 int64_t reservation_level_us(const struct sched *s, size_t level, struct now now);
 /*
- * Returns the reserved capacity of each GPU for a start now, or NULL. Valid until the next change.
+ * Returns the reserved capacity of each GPU for a start now, or NULL. Valid until the next call.
  */
 const struct reserved_capacity *reserved_capacity_at_level(struct sched *s,
                                                            const struct inventory *inv,

@@ -320,7 +320,7 @@ void sched_resize(struct sched *s, const struct sched_job *job, const struct pla
 {
     struct entry *e = running_entry(s, job->id);
     struct running_job *r = e->run;
-    reservation_note_freed(s, &r->place, entry_ends_us(e));
+    reservation_note_freed(s, entry_ends_us(e));
     limit_counters_release(e);
     regroup(s, e, job);
     placement_done(&r->place);
@@ -344,6 +344,6 @@ void sched_restart_clock(struct sched *s, uint64_t id, int64_t at_us)
     fairshare_leaf_settle(s, e->group->leaf, at_us);
     fairshare_leaf_refund(s, e->group->leaf, e->run->share_ppm, e->run->since_us);
     e->run->since_us = at_us;
-    reservation_note_freed(s, &e->run->place, INT64_MAX); /* its end was only an estimate */
+    reservation_note_freed(s, INT64_MAX); /* its end was only an estimate */
     on_job_end_moved(s);
 }

@@ -174,7 +174,7 @@ static void count_replica(struct sched *s, const struct entry *e, bool running)
         kept_places_fill(s, e);
     s->services.running = running ? s->services.running + 1 : s->services.running - 1;
     on_replicas_changed(s);
-    reservation_note_freed(s, NULL, 0);
+    reservation_note_freed(s, INT64_MAX);
 }
 
 static double attained(const struct entry *e, int64_t now_us)
@@ -260,7 +260,7 @@ static void stop_running(struct sched *s, struct entry *e, int64_t at_us)
     fairshare_leaf_settle(s, l, at_us);
     fairshare_leaf_refund(s, l, e->run->share_ppm, at_us > since_us ? at_us : since_us);
     /* The end of a long job may lift long_jobs_bans. */
-    reservation_note_freed(s, e->group->query->long_job ? NULL : &e->run->place, entry_ends_us(e));
+    reservation_note_freed(s, e->group->query->long_job ? INT64_MAX : entry_ends_us(e));
     e->attained_gpu_us = attained(e, at_us);
     preempt_ended(s, e);
     limit_counters_release(e);

@@ -78,19 +78,10 @@ void on_weights_changed(struct sched *s)
     on_holdings_changed(s);
 }
 
-void reservation_note_freed(struct sched *s, const struct placement *place, int64_t until_us)
+void reservation_note_freed(struct sched *s, int64_t until_us)
 {
-    struct freed_capacity *f = &s->timed_reservations.fresh;
-    const struct sched_node *node = &s->policy.node;
-    bool machine = node->mem_bytes || node->cpu_milli || node->jobs;
-    if (!place || machine)
-        f->gpus = UINT64_MAX;
-    for (size_t i = 0; place && i < place->count; i++)
-        f->gpus |= UINT64_C(1) << place->items[i].ordinal % 64;
-    if (!place)
-        f->until_us = INT64_MAX;
-    else if (until_us > f->until_us)
-        f->until_us = until_us;
+    if (until_us > s->timed_reservations.freed_until_us)
+        s->timed_reservations.freed_until_us = until_us;
 }
 
 void on_timeline_changed(struct sched *s)
@@ -107,7 +98,7 @@ void on_reservation_created(struct sched *s)
 void on_gpus_reopened(struct sched *s)
 {
     forget_placements_and_models(s);
-    reservation_note_freed(s, NULL, 0);
+    reservation_note_freed(s, INT64_MAX);
 }
 
 void on_refusals_outdated(struct sched *s)

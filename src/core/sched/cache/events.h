@@ -9,7 +9,6 @@
 
 #include <stdint.h>
 
-struct placement;
 struct sched;
 
 /* ---- jobs and accounts ---- */
@@ -35,11 +34,8 @@ void on_weights_changed(struct sched *s);
 
 /* ---- reservations ---- */
 
-/*
- * Records that a placement expected to be held until `until_us` is free. NULL: everything,
- * indefinitely.
- */
-void reservation_note_freed(struct sched *s, const struct placement *place, int64_t until_us);
+/* Records that capacity is free that was expected to be held until then. INT64_MAX: for ever. */
+void reservation_note_freed(struct sched *s, int64_t until_us);
 /* A reservation or time window changed, or the caller has another inventory or time. */
 void on_timeline_changed(struct sched *s);
 /* A job got a timed or untimed reservation. */

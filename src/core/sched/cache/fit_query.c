@@ -197,7 +197,6 @@ void fit_query_set_result(struct sched *s, struct fit_query *q, enum fit_result 
     q->copied_serial = 0;
     q->answer = answer;
     q->short_us = short_us;
-    s->heap_has_blocked = true;
     if (q->never != (answer == FIT_NEVER))
         on_waiting_changed(s);
     q->never = answer == FIT_NEVER;

@@ -355,7 +355,7 @@ void sched_change_time_limit(struct sched *s, const struct sched_job *job)
     struct entry *e = running_entry(s, job->id);
     struct job_group *old = e->group;
     if (job->limit_us > 0 && job->limit_us < e->limit_us)
-        reservation_note_freed(s, &e->run->place, INT64_MAX);
+        reservation_note_freed(s, INT64_MAX);
     limit_counters_release(e);
     e->group = job_group_get(s, old->leaf, job);
     e->group->jobs++;

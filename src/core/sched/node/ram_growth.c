@@ -23,7 +23,7 @@ static void recount(struct sched *s, const struct entry *e)
 {
     struct running_job *r = e->run;
     if (ram_growth_bytes_to_add(s, r) < r->ram.added_bytes)
-        reservation_note_freed(s, &r->place, entry_ends_us(e));
+        reservation_note_freed(s, entry_ends_us(e));
     limit_counters_release(e);
     node_job_ended(s, e);
     r->need.mem_bytes -= r->ram.added_bytes;
@@ -58,7 +58,7 @@ bool sched_ram_set_unavailable(struct sched *s, uint64_t bytes)
     if (bytes == s->node.unavailable_bytes)
         return false;
     s->node.unavailable_bytes = bytes;
-    reservation_note_freed(s, NULL, 0);
+    reservation_note_freed(s, INT64_MAX);
     on_jobs_changed(s);
     return true;
 }

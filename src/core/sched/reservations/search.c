@@ -42,51 +42,6 @@ static int64_t improves_ahead(void *arg, int64_t at_boot_us)
     return time_windows_improve_until_us(a->s, a->span.user, a->query, a->limit_us, at_boot_us);
 }
 
-static enum gpu_restriction *ban_old(const struct sched *s, const struct inventory *inv,
-                                     const enum gpu_restriction *other)
-{
-    enum gpu_restriction *bans = mem_new((inv->gpu_count + 1) * sizeof *bans);
-    for (size_t i = 0; i < inv->gpu_count; i++) {
-        bool fresh = s->timed_reservations.fresh.gpus >> inv->gpus[i].gpu.ordinal % 64 & 1;
-        bans[i] = !fresh ? RESTRICT_ALL : other ? other[i] : RESTRICT_NONE;
-    }
-    return bans;
-}
-
-/*
- * Finds the first start of one task on a GPU with freed capacity. That is a lower bound for the
- * whole request, and exact for a single task.
- */
-static bool first_on_fresh(const struct sched *s, const struct inventory *inv,
-                           const struct fit_query *q, const struct place_rules *rules,
-                           struct now now, const struct place_lookahead *ahead,
-                           struct reservation *ret)
-{
-    struct request one = q->request;
-    struct place_rules there = *rules;
-    auto_free enum gpu_restriction *bans = ban_old(s, inv, rules->bans);
-    there.bans = bans;
-    one.count = 1;
-    return place_earliest(inv, &one, &there, now, ahead, &ret->place, &ret->from_us);
-}
-
-static bool first_start(const struct sched *s, const struct inventory *inv,
-                        struct reservation_position position, const struct place_rules *rules,
-                        struct now now, struct place_lookahead *ahead, struct reservation *ret)
-{
-    const struct fit_query *q = ret->entry->group->query;
-    if (position.sooner && q->request.kind != REQUEST_NOTHING &&
-        !place_may_add_whole_gpus(&q->request)) {
-        if (!first_on_fresh(s, inv, q, rules, now, ahead, ret))
-            return false;
-        if (q->request.count == 1)
-            return true;
-        placement_done(&ret->place);
-        ahead->from_us = ret->from_us;
-    }
-    return place_earliest(inv, &q->request, rules, now, ahead, &ret->place, &ret->from_us);
-}
-
 static bool follows_window(const struct sched *s, int64_t from_us)
 {
     const struct reservations *all = &s->timed_reservations;
@@ -122,7 +77,7 @@ static bool search(struct sched *s, const struct inventory *inv, struct entry *e
     ahead.from_us = position.from_us;
     ahead.before_us = before_us;
     *ret = (struct reservation){ .entry = e, .serial = position.serial };
-    if (!first_start(s, inv, position, &rules, now, &ahead, ret))
+    if (!place_earliest(inv, &q->request, &rules, now, &ahead, &ret->place, &ret->from_us))
         return false;
     ret->need = node_need_for_placement(s, q, &ret->place);
     ret->until_us = later(ret->from_us, e->limit_us);

@@ -11,8 +11,7 @@
 /* The current or future position of a reservation in the list. */
 struct reservation_position {
     size_t at;
-    bool taken;  /* the job already has a reservation there */
-    bool sooner; /* it is still valid, so only freed capacity can improve it */
+    bool taken; /* the job already has a reservation there */
     uint64_t serial;
     int64_t from_us; /* known lower bound of the start; 0: none */
 };

@@ -190,15 +190,6 @@ static uint64_t capacity_digest(const struct sched *s, const struct inventory *i
     return h;
 }
 
-/* Returns the time before which freed capacity could give the reservation an earlier start. */
-static int64_t sooner_than(const struct sched *s, const struct reservation *b)
-{
-    const struct freed_capacity *f = &s->timed_reservations.fresh;
-    if (!f->gpus)
-        return 0;
-    return b->from_us < f->until_us ? b->from_us : f->until_us;
-}
-
 /*
  * Finds a new start if the old one has changed. It was the earliest when it was made, so only freed
  * capacity can move it earlier, and one that no longer fits can only move later.
@@ -207,14 +198,11 @@ static bool find_again(struct sched *s, const struct inventory *inv, size_t at, 
                        struct reservation *ret)
 {
     const struct reservation *old = &s->timed_reservations.list[at];
-    struct reservation_position position = {
-        .at = at, .taken = true, .sooner = true, .serial = old->serial
-    };
-    int64_t before_us = sooner_than(s, old);
+    struct reservation_position position = { .at = at, .taken = true, .serial = old->serial };
+    int64_t before_us = MIN_OF(old->from_us, s->timed_reservations.freed_until_us);
     if (!old->outdated && before_us > now.boot_us &&
         reservation_search(s, inv, old->entry, position, before_us, now, ret))
         return true;
-    position.sooner = false;
     position.from_us = old->outdated ? 0 : old->from_us;
     return (old->outdated || !holds(s, inv, at, now)) &&
            reservation_search(s, inv, old->entry, position, INT64_MAX, now, ret);
@@ -223,7 +211,7 @@ static bool find_again(struct sched *s, const struct inventory *inv, size_t at, 
 static void replace(struct sched *s, size_t at, const struct reservation *b)
 {
     struct reservation *old = &s->timed_reservations.list[at];
-    reservation_note_freed(s, &old->place, old->until_us);
+    reservation_note_freed(s, old->until_us);
     node_sub(&s->node.reserved, &old->need);
     node_add(&s->node.reserved, &b->need);
     placement_done(&old->place);
@@ -256,7 +244,7 @@ static void note_new_capacity(struct sched *s, const struct inventory *inv)
     for (size_t i = 0; shim != all->shim && i < all->count; i++)
         all->list[i].outdated = true;
     all->shim = shim;
-    reservation_note_freed(s, NULL, 0);
+    reservation_note_freed(s, INT64_MAX);
 }
 
 /* In list order, because each reservation depends only on earlier ones. */
@@ -268,7 +256,7 @@ void reservations_update(struct sched *s, const struct inventory *inv, struct no
         note_new_capacity(s, inv);
     for (size_t i = 0; i < all->count;)
         i += update_one(s, inv, i, now);
-    all->fresh = (struct freed_capacity){ .gpus = 0 };
+    all->freed_until_us = 0;
     all->digest = key;
     on_timeline_changed(s);
 }

@@ -38,7 +38,7 @@ void sched_set_replica_moving(struct sched *s, uint64_t id, bool moving)
     if (!e || e->state != ENTRY_RUNNING || e->group->query->replica->moving == moving)
         return;
     e->group->query->replica->moving = moving;
-    reservation_note_freed(s, NULL, 0); /* waiting replicas may have further GPUs now */
+    reservation_note_freed(s, INT64_MAX); /* waiting replicas may have further GPUs now */
 }
 
 bool sched_limits_allow_endpoint(struct sched *s, const struct sched_job *job)

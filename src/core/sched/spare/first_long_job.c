@@ -66,6 +66,6 @@ bool long_jobs_choose_first(struct sched *s, const struct inventory *inv, struct
     bool freed = long_jobs_drain_for_first(s, m) || m->first_ppm < before_ppm ||
                  m->limits->compute_ppm != before_max;
     if (freed)
-        reservation_note_freed(s, NULL, 0);
+        reservation_note_freed(s, INT64_MAX);
     return freed;
 }

@@ -85,7 +85,7 @@ bool time_windows_drop_kind(struct sched *s, enum window_kind kind)
 
 void time_windows_changed(struct sched *s)
 {
-    reservation_note_freed(s, NULL, 0);
+    reservation_note_freed(s, INT64_MAX);
 }
 
 void sched_set_maintenance(struct sched *s, const struct sched_maintenance *list, size_t count)
