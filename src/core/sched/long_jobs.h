@@ -24,8 +24,7 @@
  * priority. If it needs whole GPUs, those whose long jobs end soonest drain for it, and smaller long
  * jobs may still join the others. No start may fill this limit for a job with a reservation.
  *
- * With spare_auto, that limit applies only while it is wanted (spare/spare_demand.h), and a first
- * job with several GPUs keeps its place against smaller ones.
+ * With spare_auto, that limit applies only while it is wanted (spare/spare_demand.h).
  */
 #ifndef DIVVY_CORE_SCHED_LONG_JOBS_H
 #define DIVVY_CORE_SCHED_LONG_JOBS_H

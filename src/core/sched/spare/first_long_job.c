@@ -1,5 +1,4 @@
 /* The first job under the limit on all long jobs; see long_jobs.h. */
-#include "base/macros.h"
 #include "core/plan/earliest_start.h"
 #include "core/sched/internal.h"
 #include "core/sched/long_jobs.h"
@@ -34,19 +33,6 @@ static struct entry *first_by_priority(struct sched *s, const struct inventory *
     return first;
 }
 
-/* As with a reservation, a job with several GPUs stays first when smaller ones gain priority. */
-static const struct entry *keep_larger_first(struct sched *s, const struct inventory *inv,
-                                             const struct entry *best, struct now now)
-{
-    const struct entry *old = entries_get(&s->entries, s->all_long_jobs.counter.first_job);
-    if (!best || !old || old->state != ENTRY_PENDING || !old->group->query->long_job)
-        return best;
-    bool is_larger =
-        long_jobs_size_ppm(old->group->query) > MAX_OF(long_jobs_size_ppm(best->group->query), PPM);
-    bool is_outranked = job_group_compare(best->group, old->group) < 0;
-    return is_larger && !is_outranked && may_be_first(s, inv, old, now) ? old : best;
-}
-
 bool long_jobs_choose_first(struct sched *s, const struct inventory *inv, struct now now)
 {
     struct limit_counter *m = &s->all_long_jobs.counter;
@@ -56,8 +42,6 @@ bool long_jobs_choose_first(struct sched *s, const struct inventory *inv, struct
     spare_demand_update(s, inv, limit_counters_gpu_total(inv, false), now);
     long_jobs_update(s, inv);
     const struct entry *first = first_by_priority(s, inv, now);
-    if (s->policy.long_jobs.spare_auto)
-        first = keep_larger_first(s, inv, first, now);
     const struct fit_query *q = first ? first->group->query : NULL;
     m->first_job = first ? first->id : 0;
     on_first_jobs_outdated(s);

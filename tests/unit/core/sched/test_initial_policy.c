@@ -276,7 +276,7 @@ static void a_single_gpu_has_no_spare(void **state)
     assert_starts(1, 2);
 }
 
-static void a_large_long_job_keeps_its_place(void **state)
+static void a_large_long_job_starts_after_those_with_priority(void **state)
 {
     (void)state;
     begin_auto(0, 5);
@@ -285,11 +285,11 @@ static void a_large_long_job_keeps_its_place(void **state)
         submit(id, ALICE, 2 * CLOCK_DAY, ask_gpus(id < 5 ? 1 : 2));
     pass(CLOCK_DAY);
     submit(6, BOB, 2 * CLOCK_DAY, ask_gpus(1));
-    for (uint64_t id = 1; id <= 2; id++) {
+    for (uint64_t id = 1; id <= 3; id++) {
         end(id);
         cycle();
     }
-    assert_starts(1, 2, 3, 4, 5);
+    assert_starts(1, 2, 3, 4, 6, 5);
 }
 
 /* ---- who takes a reservation ---- */
@@ -844,7 +844,7 @@ int main(void)
         TEST(jobs_that_do_not_fit_the_spare_do_not_keep_it),
         TEST(the_spare_returns_after_a_reserved_start),
         TEST(a_single_gpu_has_no_spare),
-        TEST(a_large_long_job_keeps_its_place),
+        TEST(a_large_long_job_starts_after_those_with_priority),
         TEST(a_request_for_the_same_allocation_takes_over),
         TEST(it_also_takes_over_without_time_limits),
         TEST(it_also_takes_over_where_another_gpu_has_slices),
