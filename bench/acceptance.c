@@ -10,42 +10,11 @@
  *
  * A rule makes two choices: the placement within a GPU (precomputed for each GPU state), and the
  * GPU. The `place_request` row models the scheduler: place_request() chooses the placement, and
- * GPUs are compared by occupancy_score(). Before the table is printed, the row is checked against
- * place_request() itself on eight GPUs.
+ * the GPU that loses the fewest placements gets it. Before the table is printed, the row is checked
+ * against place_request() itself on eight GPUs.
  *
- * Rules that were tried, on 100 GPUs (uniform, small, big, bimodal; ± 0.2):
- *
- *   fewest placements lost, each with weight 1          87.2  88.9  89.2  88.7
- *   placements weighted by their units                  90.9  91.9  90.5  89.8
- *   by units and each profile's frequency in the mix    90.9  88.9  90.4  89.6
- *   by units, relative to the GPU's previous total      89.5  90.8  89.8  88.9
- *   by scarcity of the profile's placements on all GPUs 91.0  91.9  90.5  89.7
- *   whether the profile has any placement left          77.1  85.1  76.4  77.4
- *   by units, after some of the current slices end      89.9  91.5  89.9  89.7
- *   state values from policy iteration on one GPU       90.8  84.0  90.3  89.7
- *   by units, plus 3 for each fillable unit             91.1  92.4  90.5  90.0
- *   the same, ties to the GPU losing fewest placements  88.2  89.8  89.5  89.3
- *   the same, also for the placement within the GPU     91.2  92.4  90.5  90.0
- *   by u (u + 4), plus 20 for each fillable unit        91.2  92.3  90.4  89.8
- *   the same, ties by score after one slice ends        91.3  92.6  90.5  89.9
- *   the same, ties by score after any subset ends       91.3  92.5  90.5  90.2
- *
- * core/plan/mig_occupancy.h and core/plan/task_choice.c implement the rule with u (u + 4), without
- * a tie-breaker, which gains too little. Any weight from 20 to 30 does equally well. Using the
- * score for the placement within the GPU too makes 24 of the 113 creation orders on an empty GPU
- * fail instead of 15. Weights for 8 and for 22 features of a GPU, fitted to the result by random
- * search, reached 91.4 92.6 90.6 90.2, so scoring GPUs individually has little left to gain. On one
- * GPU all rules are nearly equal.
- *
- * Two rules that consider all GPUs together were also tried. The first values the server as a sum
- * over its GPUs and over the number of GPUs with a free placement for each profile. It was learned
- * from the subsequent losses (least-squares temporal differences; 723 GPU states, or 80 features)
- * and reached 62 to 86 on the uniform mix, because it knows too little about states that the
- * training rule avoids. The second is a lookahead: it simulates each of the six best placements in
- * up to 200 futures of 250 arrivals, identical for all six and placed by the current rule, and
- * switches to a placement that loses clearly less. Over 8,000 arrivals of the big mix it accepted
- * 0.1 more (90.9 against 90.8) and was half a million times slower, so improving a single choice
- * has little left to gain either.
+ * Weighting the placements by their size accepts up to four points more on 100 GPUs. The scheduler
+ * does without that, because on a server whose jobs wait in a queue it gains half a percent.
  */
 #include <math.h>
 #include <stdint.h>
@@ -271,9 +240,10 @@ static double merit_capability(const struct state *before, const struct state *a
     return units_of_places(&after->o) - units_of_places(&before->o);
 }
 
-static double merit_score(const struct state *before, const struct state *after)
+static double merit_placements(const struct state *before, const struct state *after)
 {
-    return (double)occupancy_score(&after->o, &gpu_model) - occupancy_score(&before->o, &gpu_model);
+    return (double)occupancy_free_placements(&after->o, &gpu_model) -
+           occupancy_free_placements(&before->o, &gpu_model);
 }
 
 static void fill_rule(struct rule *r, const char *name, spot_fn *where, merit_fn *merit)
@@ -481,7 +451,7 @@ int main(int argc, char **argv)
     fill_rule(&rules[0], "first GPU, driver's placement", spot_of_driver, merit_none);
     fill_rule(&rules[1], "fullest GPU, driver's placement", spot_of_driver, merit_full);
     fill_rule(&rules[2], "least lost capability", spot_of_least_lost, merit_capability);
-    fill_rule(&rules[3], "place_request", spot_of_place_request, merit_score);
+    fill_rule(&rules[3], "place_request", spot_of_place_request, merit_placements);
     check_rule(&rules[3], 2000);
     for (size_t i = 0; i < 3; i++) {
         printf("%3d A100-80GB, %% of units accepted       ", sizes[i]);

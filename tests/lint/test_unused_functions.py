@@ -16,7 +16,6 @@ from source_tree import BUILD, ROOT, symbols
 FOR_TESTS = {
     "layout_parse": "the file parser, on text",
     "mig_hooks_parse": "the same",
-    "occupancy_usable_units": "one term of occupancy_score",
     "sched_bytes": "reads private state",
     "sched_set_policy": "changes private state",
     "sched_set_weight": "the same",

@@ -5,8 +5,7 @@
  * - the smaller fit (dominant share, then the order of request_fits);
  * - reuse, then create, then destroy, then a MIG mode change;
  * - fewer idle instances destroyed;
- * - within a GPU, the position that leaves the most room (occupancy_free_placements);
- * - among GPUs, the smallest drop in occupancy_score;
+ * - the position that rules out the fewest placements (occupancy_free_placements);
  * - the lower ordinal and position.
  *
  * Several whole GPUs are chosen together: the best-connected set, then the one with the fewest mode

@@ -1,7 +1,7 @@
-/* Resource accounting and fragmentation scores for one MIG GPU. */
+/* Resource accounting for one MIG GPU. */
 #include "core/plan/mig_occupancy.h"
 
-#include <string.h>
+#include <stddef.h>
 
 #include "base/macros.h"
 
@@ -129,105 +129,4 @@ uint32_t occupancy_free_placements(const struct occupancy *o, const struct gpu_m
             room += !(o->units & run << p->starts[k]);
     }
     return room;
-}
-
-#define SLICES 8u /* the most compute slices that are tracked */
-
-/* All free placements that need 1 to 8 compute slices, indexed by start. */
-struct places {
-    uint32_t counts[GPU_MODEL_UNITS_MAX];
-    struct {
-        uint8_t units, slices;
-    } lists[GPU_MODEL_UNITS_MAX][GPU_MODEL_PROFILES_MAX];
-};
-
-static void add_place(struct places *f, const struct profile *p, uint32_t start)
-{
-    if (!p->slices || p->slices > SLICES)
-        return; /* no GPU model has such a profile */
-    uint32_t n = f->counts[start];
-    f->lists[start][n].units = (uint8_t)p->units;
-    f->lists[start][n].slices = (uint8_t)p->slices;
-    f->counts[start]++;
-}
-
-/* Lists the free placements and returns their value, summed over all profiles. */
-static uint32_t list_places(const struct occupancy *o, const struct gpu_model *b,
-                            struct places *ret)
-{
-    struct left left = sums_left(o, b);
-    uint32_t worth = 0;
-    memset(ret->counts, 0, sizeof ret->counts);
-    for (uint32_t i = 0; i < b->profile_count; i++) {
-        const struct profile *p = &b->profiles[i];
-        if (!sums_fit(&left, o, b, p))
-            continue;
-        uint32_t run = occupancy_mask(p, 0);
-        for (uint32_t k = 0; k < p->start_count; k++) {
-            if (o->units & run << p->starts[k])
-                continue;
-            worth += p->units * (p->units + 4);
-            add_place(ret, p, p->starts[k]);
-        }
-    }
-    return worth;
-}
-
-/*
- * Eight bytes, one for each number of remaining compute slices from 1 (the lowest byte) to 8. Each
- * holds FILLED plus the most memory units that can be filled from a given unit on. All eight are
- * computed at once because this dominates the cost of placing a request.
- */
-typedef uint64_t filled;
-
-#define EACH UINT64_C(0x0101010101010101)
-#define FILLED 0x40u
-#define TOPS (EACH << 7)
-
-/* Bytewise maximum. No byte may have its top bit set. */
-static filled greater(filled a, filled b)
-{
-    uint64_t tops = ((a | TOPS) - b) & TOPS; /* set where a is not less */
-    uint64_t mask = (tops >> 7) * 0xff;
-    return (a & mask) | (b & ~mask);
-}
-
-/*
- * The units filled by a placement followed by `after`. Bytes with too few slices stay below FILLED.
- */
-static filled fill_place(uint32_t units, uint32_t slices, filled after)
-{
-    uint64_t exact = (uint64_t)FILLED << (8 * (slices - 1));
-    uint64_t more = slices < SLICES ? after << (8 * slices) : 0;
-    return (exact | more) + EACH * units;
-}
-
-static uint32_t fill(const struct places *f, uint32_t units, uint32_t slices)
-{
-    filled rows[GPU_MODEL_UNITS_MAX + 1];
-    rows[units] = EACH * FILLED;
-    for (uint32_t start = units; start-- > 0;) {
-        rows[start] = rows[start + 1];
-        for (uint32_t i = 0; i < f->counts[start]; i++) {
-            uint32_t size = f->lists[start][i].units;
-            filled with = fill_place(size, f->lists[start][i].slices, rows[start + size]);
-            rows[start] = greater(rows[start], with);
-        }
-    }
-    uint32_t byte = (slices < SLICES ? slices : SLICES) - 1;
-    return slices ? (uint32_t)(rows[0] >> (8 * byte) & 0xff) - FILLED : 0;
-}
-
-uint32_t occupancy_usable_units(const struct occupancy *o, const struct gpu_model *b)
-{
-    struct places free;
-    return list_places(o, b, &free) ? fill(&free, b->units, rest(o->slices, b->slices)) : 0;
-}
-
-uint32_t occupancy_score(const struct occupancy *o, const struct gpu_model *b)
-{
-    struct places free;
-    uint32_t worth = list_places(o, b, &free);
-    return worth ? worth + SCORE_PER_USABLE_UNIT * fill(&free, b->units, rest(o->slices, b->slices))
-                 : 0;
 }

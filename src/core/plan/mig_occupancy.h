@@ -48,22 +48,4 @@ bool occupancy_fits(const struct occupancy *o, const struct gpu_model *b, const 
 /* Counts the placements at which another instance can be created, over all profiles. */
 uint32_t occupancy_free_placements(const struct occupancy *o, const struct gpu_model *b);
 
-/*
- * Returns the value of the free space for future requests. Each free placement of u memory units
- * counts u × (u + 4), summed over all profiles, so room for a large instance is worth more than the
- * same room in fragments. Each unit of occupancy_usable_units adds SCORE_PER_USABLE_UNIT, because a
- * free unit that no profile can use is effectively lost. A new instance goes to the GPU whose score
- * drops least. bench/acceptance.c compares the alternatives that were tried.
- */
-uint32_t occupancy_score(const struct occupancy *o, const struct gpu_model *b);
-
-/*
- * Returns the most free units that any set of instances could fill. It accounts for positions,
- * memory units and compute slices. Engines and instance limits are checked only one instance at a
- * time, so the result may be slightly too high.
- */
-uint32_t occupancy_usable_units(const struct occupancy *o, const struct gpu_model *b);
-
-#define SCORE_PER_USABLE_UNIT 20u
-
 #endif

@@ -6,8 +6,7 @@
  * only to make room. The criteria, in order:
  * - the smallest fit by dominant share;
  * - reuse before create, and create before destroy;
- * - within a GPU, the position that eliminates the fewest placements over all profiles;
- * - among GPUs, the one whose score drops least (core/plan/mig_occupancy.h);
+ * - the position that rules out the fewest placements over all profiles, so GPUs in use fill first;
  * - the lowest ordinal and position.
  *
  * A GPU in mode `shared` serves a memory request with a share, as long as the sum of the limits

@@ -222,35 +222,16 @@ static bool beats_new(const struct choice *best, const struct choice *base)
            best->fit == base->fit && best->way < (base->gpu->mig ? WAY_CREATE : WAY_TURN);
 }
 
-static uint32_t score_lost(const struct choice *c)
-{
-    const struct search_gpu *gpu = c->gpu;
-    struct occupancy with = gpu->busy;
-    if (!c->profile || (c->way <= WAY_COMPLETE && gpu->instances[c->piece].pinned))
-        return 0;
-    occupancy_add(&with, gpu->gpu_model, c->profile, c->start);
-    return occupancy_score(&gpu->busy, gpu->gpu_model) - occupancy_score(&with, gpu->gpu_model);
-}
-
-/*
- * Picks the best position on one GPU by free placements, then compares it with other GPUs by score.
- */
 static void offer_profile(struct choice *best, const struct choice *base)
 {
-    struct choice here = { .gpu = NULL };
     if (base->ci) {
         offer_ci(best, *base);
         return;
     }
     if (base->gpu->mig)
-        offer_existing(&here, *base);
-    if (!beats_new(best, base) && !beats_new(&here, base))
-        offer_new(&here, *base);
-    if (!here.gpu)
-        return;
-    here.worth = score_lost(&here);
-    here.lost = 0; /* not comparable between GPU types */
-    choice_offer(best, &here);
+        offer_existing(best, *base);
+    if (!beats_new(best, base))
+        offer_new(best, *base);
 }
 
 /* False if the GPU neither has a slice to reuse nor may create one. */

@@ -29,8 +29,8 @@ struct choice {
     uint32_t fit;
     enum way way;
     uint32_t destroyed;
-    uint32_t worth; /* drop in occupancy_score; 0 when comparing within one GPU */
-    uint32_t lost;  /* drop in occupancy_free_placements; 0 when comparing GPUs */
+    uint32_t worth; /* MiB that a share leaves free, or that other programs use of a whole GPU */
+    uint32_t lost;  /* drop in occupancy_free_placements */
     uint32_t ordinal;
     uint32_t start;
 };
