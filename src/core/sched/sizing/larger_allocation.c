@@ -9,6 +9,22 @@
 #include "core/sched/long_jobs.h"
 #include "core/sched/sizing/equal_part.h"
 
+#define WHOLE_GPU_ROOM 3 /* free GPUs with which a job may grow to a whole one */
+
+/* The GPUs that a larger allocation may be on. */
+struct gpu_scope {
+    const struct gpu_model *model;   /* NULL: any */
+    const struct inventory_gpu *gpu; /* NULL: any */
+};
+#define ANY_GPU ((struct gpu_scope){ .model = NULL })
+
+static bool is_in_scope(const struct inventory_gpu *c, struct gpu_scope scope)
+{
+    if (scope.gpu && c != scope.gpu)
+        return false;
+    return !scope.model || strcmp(c->gpu.gpu_model.name, scope.model->name) == 0;
+}
+
 /* A dedicated allocation with at least this much compute for each task. */
 static struct request with_compute(const struct request *r, uint32_t compute_ppm)
 {
@@ -18,10 +34,10 @@ static struct request with_compute(const struct request *r, uint32_t compute_ppm
     return more;
 }
 
-/* Places `r` in place of the job's request. `model` restricts the GPUs and may be NULL. */
+/* Places `r` in place of the job's request. */
 static enum sched_free_gpu_rule place_larger(struct sched *s, const struct inventory *inv,
                                              const struct entry *e, const struct request *r,
-                                             const struct gpu_model *model, struct now now,
+                                             struct gpu_scope scope, struct now now,
                                              struct sched_decision *ret)
 {
     size_t own = reservation_find(s, e);
@@ -31,7 +47,7 @@ static enum sched_free_gpu_rule place_larger(struct sched *s, const struct inven
     struct place_rules rules = replica_rules(s, inv, e->group->query, view.with_untimed, now);
     auto_free enum gpu_restriction *bans = mem_new((inv->gpu_count + 1) * sizeof *bans);
     for (size_t i = 0; i < inv->gpu_count; i++)
-        if (model && strcmp(inv->gpus[i].gpu.gpu_model.name, model->name) != 0)
+        if (!is_in_scope(&inv->gpus[i], scope))
             bans[i] = RESTRICT_ALL;
         else if (rules.bans)
             bans[i] = rules.bans[i];
@@ -111,17 +127,16 @@ static uint32_t memory_bound_ppm(struct sched *s, const struct inventory *inv,
     }
     room -= pending_ppm(s, inv, model, room);
     room /= q->request.count;
-    if (room >= 2 * (int64_t)PPM)
+    if (room >= WHOLE_GPU_ROOM * (int64_t)PPM)
         return PPM;
     return q->request.count == 1 || room >= PPM / 2 ? PPM / 2 : 0;
 }
 
-/* Returns the least compute for each task that would give the job more than its equal part. */
-static uint32_t excess_compute_ppm(const struct sched *s, const struct inventory *inv,
-                                   const struct request *r, const struct gpu_model *model)
+/* Returns the least compute for each task that would give the job more than so many units. */
+static uint32_t excess_compute_ppm(const struct request *r, const struct gpu_model *model,
+                                   size_t units)
 {
-    size_t units = equal_part_units(s, inv, model) / r->count;
-    return (uint32_t)((MIN_OF(units, (size_t)model->slices) + 1) * PPM / model->slices);
+    return (uint32_t)((MIN_OF(units / r->count, (size_t)model->slices) + 1) * PPM / model->slices);
 }
 
 /* Returns the most compute below `below_ppm` of a profile within that memory fraction, or 0. */
@@ -185,18 +200,76 @@ static void prefer_smaller_gpu(struct sched *s, const struct inventory *inv, con
         !gpus_left(inv, large, &(struct placement){ .count = 0 }))
         return;
     for (const struct inventory_gpu *gpu = inv->gpus; gpu < inv->gpus + inv->gpu_count; gpu++) {
-        const struct gpu_model *model = &gpu->gpu.gpu_model;
+        const struct gpu_scope small = { .model = &gpu->gpu.gpu_model };
         struct sched_decision moved;
-        if (model->mem_bytes >= large->mem_bytes || !inventory_gpu_free(gpu))
+        if (small.model->mem_bytes >= large->mem_bytes || !inventory_gpu_free(gpu))
             continue;
-        if (place_larger(s, inv, e, r, model, now, &moved) != FREE_GPU_TAKEN &&
-            place_larger(s, inv, e, &whole, model, now, &moved) != FREE_GPU_TAKEN)
+        if (place_larger(s, inv, e, r, small, now, &moved) != FREE_GPU_TAKEN &&
+            place_larger(s, inv, e, &whole, small, now, &moved) != FREE_GPU_TAKEN)
             continue;
         if (soft_limit_allows(s, e->group, &moved.place)) {
             replace_decision(d, &moved);
             return;
         }
         sched_decision_done(&moved);
+    }
+}
+
+/* How far each task of a job may grow. */
+struct growth {
+    const struct gpu_model *model;
+    uint32_t mem_ppm;    /* at most this much memory */
+    uint32_t excess_ppm; /* less than this much compute */
+};
+
+static struct growth growth_of(struct sched *s, const struct inventory *inv,
+                               const struct job_group *g, const struct placement *smallest)
+{
+    const struct request *r = &g->query->request;
+    const struct gpu_model *model = sliced_model(inv, smallest);
+    uint32_t has_ppm = (uint32_t)(charge_mem_ppm(smallest) / r->count);
+    uint32_t room_ppm = memory_bound_ppm(s, inv, g->query, model);
+    size_t equal = equal_part_units(s, inv, model);
+    size_t crowded = equal_part_crowded_units(s, inv, model, g->uid);
+    return (struct growth){ .model = model,
+                            .mem_ppm = MAX_OF(room_ppm, has_ppm),
+                            .excess_ppm = excess_compute_ppm(r, model, MIN_OF(equal, crowded)) };
+}
+
+static uint32_t task_compute_ppm(const struct request *r, const struct placement *p)
+{
+    return (uint32_t)(charge_compute_ppm(p) / r->count);
+}
+
+/* A single slice grows on the GPU of its smallest fit, so that it divides no further GPU. */
+static struct gpu_scope growth_scope(const struct inventory *inv, const struct growth *most,
+                                     const struct placement *smallest, uint32_t compute_ppm)
+{
+    struct gpu_scope scope = { .model = most->model };
+    if (smallest->count == 1 && compute_ppm < PPM)
+        scope.gpu = inventory_gpu(inv, smallest->items[0].ordinal);
+    return scope;
+}
+
+static void grow_within(struct sched *s, const struct inventory *inv, const struct entry *e,
+                        const struct growth *most, struct now now, struct sched_decision *d)
+{
+    const struct request *r = &e->group->query->request;
+    uint32_t has_ppm = task_compute_ppm(r, &d->place), ppm = most->excess_ppm;
+    while ((ppm = next_compute_ppm(r, most->model, most->mem_ppm, ppm)) > has_ppm) {
+        struct request more = with_compute(r, ppm);
+        struct gpu_scope scope = growth_scope(inv, most, &d->place, ppm);
+        struct sched_decision larger;
+        if (place_larger(s, inv, e, &more, scope, now, &larger) != FREE_GPU_TAKEN)
+            continue;
+        /* A layout may offer only a still larger slice. */
+        if (charge_mem_ppm(&larger.place) <= (uint64_t)most->mem_ppm * r->count &&
+            task_compute_ppm(r, &larger.place) < most->excess_ppm &&
+            soft_limit_allows(s, e->group, &larger.place)) {
+            replace_decision(d, &larger);
+            return;
+        }
+        sched_decision_done(&larger);
     }
 }
 
@@ -207,30 +280,12 @@ void allocation_grow(struct sched *s, const struct inventory *inv, struct now no
     if (!e->may_grow || e == s->claim)
         return;
     prefer_smaller_gpu(s, inv, e, now, d);
-    const struct gpu_model *model = sliced_model(inv, &d->place);
     const struct request *r = &e->group->query->request;
     bool states_compute = r->compute_ppm && !r->auto_mem;
-    if (!model || states_compute)
+    if (!sliced_model(inv, &d->place) || states_compute)
         return;
-    uint32_t has_ppm = (uint32_t)(charge_compute_ppm(&d->place) / r->count);
-    uint32_t mem_ppm = (uint32_t)(charge_mem_ppm(&d->place) / r->count);
-    uint32_t bound_ppm = memory_bound_ppm(s, inv, e->group->query, model);
-    bound_ppm = bound_ppm > mem_ppm ? bound_ppm : mem_ppm;
-    uint32_t excess_ppm = excess_compute_ppm(s, inv, r, model);
-    for (uint32_t ppm = excess_ppm; (ppm = next_compute_ppm(r, model, bound_ppm, ppm)) > has_ppm;) {
-        struct request more = with_compute(r, ppm);
-        struct sched_decision larger;
-        if (place_larger(s, inv, e, &more, model, now, &larger) != FREE_GPU_TAKEN)
-            continue;
-        /* A layout may offer only a still larger slice. */
-        if (charge_mem_ppm(&larger.place) <= (uint64_t)bound_ppm * r->count &&
-            charge_compute_ppm(&larger.place) < (uint64_t)excess_ppm * r->count &&
-            soft_limit_allows(s, e->group, &larger.place)) {
-            replace_decision(d, &larger);
-            return;
-        }
-        sched_decision_done(&larger);
-    }
+    struct growth most = growth_of(s, inv, e->group, &d->place);
+    grow_within(s, inv, e, &most, now, d);
 }
 
 /* ---- fallback ---- */
@@ -331,7 +386,7 @@ static void offer_job(struct sched *s, const struct inventory *inv, struct entry
         return;
     bool over = soft_limit_exceeded(s, inv, &w.group, NULL);
     if (!is_better(s, e, over, best, now) ||
-        place_larger(s, inv, e, &w.query.request, NULL, now, &found) != FREE_GPU_TAKEN)
+        place_larger(s, inv, e, &w.query.request, ANY_GPU, now, &found) != FREE_GPU_TAKEN)
         return;
     sched_decision_done(&best->decision);
     *best = (struct candidate){ .entry = e, .decision = found, .over = over };
@@ -386,7 +441,7 @@ enum sched_free_gpu_rule whole_gpu_explain(struct sched *s, const struct invento
         adds_mix(inv, &whole, r))
         return FREE_GPU_NONE;
     if (rule == FREE_GPU_TAKEN)
-        rule = place_larger(s, inv, e, &whole, NULL, now, &d);
+        rule = place_larger(s, inv, e, &whole, ANY_GPU, now, &d);
     /* If its smallest fit is free as well, the reason already says what keeps it. */
     return rule != FREE_GPU_TAKEN && place_test(inv, r, NULL) == PLACE_NOW ? FREE_GPU_NONE : rule;
 }

@@ -14,10 +14,12 @@
  * memory fraction is bounded by the room: the free capacity of these GPUs, less the smallest fits
  * of the other pending jobs, per task.
  *
- * With room of two GPUs it may have a whole one, and otherwise a half, even under a backlog: smaller
- * slices complete more work, but jobs end later. Several tasks need room of a half each to grow.
+ * With room of three GPUs it may have a whole one. Otherwise it grows to half of the GPU of its
+ * smallest fit, even under a backlog: smaller slices complete more work, but jobs end later. Several
+ * tasks need room of a half each to grow.
  *
- * A job also grows to at most an equal part of the server among its users (equal_part.h).
+ * A job also grows to at most an equal part of the server among its users, and on a crowded server
+ * to at most half of the free compute (equal_part.h).
  *
  * No job partitions the last free GPU of a model if it fits on an idle GPU with less memory.
  *
