@@ -316,15 +316,25 @@ static bool serves_whole(const struct inventory_gpu *g)
     return inventory_gpu_closed(g) == GPU_OPEN && g->mode != MODE_SLICES && !g->has_layout;
 }
 
+/* True if no other GPU without replicas could serve each job that this one serves whole. */
+static bool is_last_whole_of_size(const struct census *c, size_t gpu)
+{
+    const struct inventory_gpu *gpus = c->inv->gpus;
+    for (size_t i = 0; i < c->inv->gpu_count; i++) {
+        bool is_as_large = gpus[i].gpu.gpu_model.mem_bytes >= gpus[gpu].gpu.gpu_model.mem_bytes;
+        bool is_for_jobs = !c->gpus[i].replicas && serves_whole(&gpus[i]);
+        if (i != gpu && is_as_large && is_for_jobs)
+            return false;
+    }
+    return serves_whole(&gpus[gpu]);
+}
+
 /* True for a GPU that the default limit gives only to a replica that fits nowhere else. */
 static bool is_last_resort(const struct sched *s, const struct census *c, size_t gpu)
 {
-    size_t whole = 0;
     if (s->policy.service_gpus || c->gpus[gpu].replicas || c->gpus[gpu].has_place)
         return false;
-    for (size_t i = 0; i < c->inv->gpu_count; i++)
-        whole += !c->gpus[i].replicas && serves_whole(&c->inv->gpus[i]);
-    return (whole == 1 && serves_whole(&c->inv->gpus[gpu])) ||
+    return is_last_whole_of_size(c, gpu) ||
            sum_up(s, c, c->inv->now).all >= replica_gpu_limit(s, c->inv);
 }
 

@@ -19,8 +19,8 @@
  *
  * The order, most important first:
  * 1. not a GPU that the hints avoid;
- * 2. under the default limit, no further GPU by an exception, and not the last GPU on which a job
- *    could run whole;
+ * 2. under the default limit, no further GPU by an exception, and not the last GPU of its size
+ *    on which a job could run whole;
  * 3. the fewest replicas of the same service, since a GPU is one fault domain;
  * 4. a GPU with a place for it; one that the hints prefer; a service GPU;
  * 5. a GPU that only serves slices; one without planned maintenance.
