@@ -296,11 +296,17 @@ static struct gpu_room *open_gpu(struct fit_together *t, const struct packing *p
 }
 
 /* `more` is the packing with further slots at its end. */
+static bool extend_on_open_gpus(struct fit_together *t, const struct packing *more)
+{
+    size_t old = t->packing.count;
+    return sums_fit(t, more) && (repack(t, *more, old) || repack(t, *more, 0));
+}
+
 static bool extend(struct fit_together *t, const struct packing *more)
 {
     struct gpu_room *opened[FIT_TOGETHER_MAX];
-    size_t count = 0, old = t->packing.count;
-    while (!sums_fit(t, more) || !(repack(t, *more, old) || repack(t, *more, 0))) {
+    size_t count = 0;
+    while (!extend_on_open_gpus(t, more)) {
         struct gpu_room *g = count < ARRAY_LEN(opened) ? open_gpu(t, more) : NULL;
         if (!g) {
             while (count)
@@ -451,6 +457,14 @@ bool fit_together_add(struct fit_together *t, const struct request *requests, si
     if (count == 1)
         t->kinds[more.slots[more.count - 1].kind].refused = requests->count;
     return false;
+}
+
+void fit_together_leave(struct fit_together *t, const struct request *r,
+                        const struct place_rules *rules)
+{
+    struct packing more = t->packing;
+    if (append_request(t, r, rules, &more) && extend_on_open_gpus(t, &more))
+        t->members++;
 }
 
 uint64_t fit_together_room_ppm(const struct fit_together *t)

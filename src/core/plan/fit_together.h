@@ -46,6 +46,9 @@ DEFINE_AUTO_PTR(struct fit_together, fit_together_free);
  */
 bool fit_together_add(struct fit_together *t, const struct request *requests, size_t count,
                       const struct place_rules *rules);
+/* Also leaves room for `r`, if that needs no further GPU. Call it after the last member. */
+void fit_together_leave(struct fit_together *t, const struct request *r,
+                        const struct place_rules *rules);
 /* An upper bound on the memory that further members can get, in ppm of a GPU. */
 uint64_t fit_together_room_ppm(const struct fit_together *t);
 

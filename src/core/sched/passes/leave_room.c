@@ -199,6 +199,29 @@ static void gather_queued(struct company *c)
         (void)join(c, e); /* otherwise a later job may fit, as in the cycle */
 }
 
+/* Returns the profile with half of the memory and the least compute, or NULL. */
+static const struct profile *half_profile(const struct gpu_model *model)
+{
+    const struct profile *half = NULL;
+    for (const struct profile *p = model->profiles; p < model->profiles + model->profile_count; p++)
+        if (2 * p->units == model->units && (!half || p->slices < half->slices))
+            half = p;
+    return half;
+}
+
+/* After the waiting jobs comes half a GPU, which nobody has requested yet. */
+static void gather_half_gpu(struct company *c)
+{
+    const struct inventory_gpu *gpu = inventory_gpu(c->inv, c->place->items[0].ordinal);
+    const struct profile *half = half_profile(&gpu->gpu.gpu_model);
+    struct request r = { .kind = REQUEST_SLICES, .count = 1 };
+    if (!half)
+        return;
+    memcpy(r.profile, half->name, sizeof r.profile);
+    struct place_rules rules = rules_for(c, starting(c));
+    fit_together_leave(c->fit, &r, &rules);
+}
+
 /* ---- the move ---- */
 
 static bool is_allowed_at(const struct company *c, const struct entry *e, const struct placement *p)
@@ -335,6 +358,7 @@ void pass_leave_room(struct sched *s, const struct inventory *inv, struct now no
         !gather_reserved(&c))
         return;
     gather_queued(&c);
+    gather_half_gpu(&c);
     struct sched_decision moved;
     if (!fit_together_must_move(c.fit) || !place_member(&c, FIT_TOGETHER_STARTING, &moved))
         return;

@@ -5,6 +5,8 @@
  * It is the last step of a start, so it changes neither which job starts nor the job's profile. The
  * next jobs are those with a reservation and then the others by priority, as far as their limits and
  * the node's CPUs and RAM let them start together. core/plan/fit_together.h finds the positions.
+ * If those jobs allow it, the position also leaves half a GPU. A job that starts while no other waits
+ * takes the position of core/plan/place.h.
  *
  * A reservation has an exact placement, which may be the one that is in the way. If the starting job
  * has a reservation, those of the jobs that can start with it move too, and begin now. All other
