@@ -496,6 +496,7 @@ static const struct field config_fields[] = {
     { "gpu_mem", field_enum, AT(gpu_mem), .choices = gpu_mem_words },
     { "dominant_charge", read_bool_choice, AT(dominant_charge), .choices = switch_words },
     { "shortest_first", read_bool_choice, AT(shortest_first), .choices = switch_words },
+    { "smallest_gpu_first", read_bool_choice, AT(smallest_gpu_first), .choices = switch_words },
     { "soft_defaults", read_bool_choice, AT(soft_defaults), .choices = switch_words },
     { "oom_rerun", read_bool_choice, AT(oom_rerun), .choices = switch_words },
     { "services", config_read_services, AT(services) },

@@ -212,6 +212,7 @@ struct divvyd_config {
     struct config_long_jobs long_jobs;
     int gpu_mem;             /* enum config_gpu_mem */
     bool shortest_first;     /* a user's job with the shortest time limit goes first; off */
+    bool smallest_gpu_first; /* a job gets the idle GPU with the least memory; off */
     bool dominant_charge;    /* requested CPUs and RAM count like GPUs; off */
     bool confine_containers; /* a job's own docker and podman commands are wrapped; off */
     bool adaptive_mig;       /* MIG mode changes allow for other programs, and are undone; off */

@@ -118,10 +118,8 @@ static uint32_t take_gpus(struct search_space *s, const struct request *r, bool 
     if (n < r->count)
         return most;
     qsort(list, n, sizeof *list, by_rank);
-    /*
-     * Keep only the best type if the request names types or memory, or if there are too many GPUs to compare.
-     */
-    if (!mixed && (r->gpu[0] || r->mem_min_bytes || n > TOPOLOGY_GPUS_MAX))
+    bool size_matters = list[0].gpu_mib != 0;
+    if (!mixed && (size_matters || n > TOPOLOGY_GPUS_MAX))
         n = only_first_type(list, n);
     if (r->count < n && r->count <= TOPOLOGY_GPUS_MAX) {
         take_best_connected(s, list, n, r->count);

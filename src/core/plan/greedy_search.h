@@ -17,7 +17,7 @@
  * Unless search_mixes_models, all tasks get one GPU type (core/plan/same_gpu_type.h): the best type
  * for the first task, or else the next one that serves every task. If the request names several
  * types or an amount of memory, the GPU with the least memory is preferred among equal fractions,
- * so that small jobs leave the largest GPUs free.
+ * so that small jobs leave the largest GPUs free. With place_rules.smallest_gpu, it always is.
  */
 #ifndef DIVVY_CORE_PLAN_GREEDY_SEARCH_H
 #define DIVVY_CORE_PLAN_GREEDY_SEARCH_H

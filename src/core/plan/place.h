@@ -48,6 +48,7 @@ struct place_rules {
     const struct reserved_capacity *reserved; /* likewise */
     bool no_shares;     /* for leases, whose processes could not be attributed on a shared GPU */
     bool avoid_busy;    /* a share prefers a quiet GPU to the tightest fit */
+    bool smallest_gpu;  /* the least memory goes first, even if the request names no size or type */
     bool slices_of_all; /* ignore pools (layout tools); false: POOL_QUEUE only */
 };
 

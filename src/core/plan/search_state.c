@@ -131,6 +131,7 @@ void search_gpu_init(struct search_gpu *c, const struct inventory *inv, size_t i
     c->gpu_model = &c->from->gpu.gpu_model;
     c->index = index;
     c->no_share = rules && rules->no_shares;
+    c->smallest_first = rules && rules->smallest_gpu;
     c->contention = rules && rules->avoid_busy ? sharing_contention(c->from) : 0;
     c->closed = closed_for(c->from, rules, ban, view);
     c->reconfig_paused = ban == RESTRICT_RECONFIG || c->from->has_layout ||

@@ -58,6 +58,7 @@ struct search_gpu {
     bool used;                         /* this search has assigned part of it */
     enum search_mig_switch mig_switch; /* the mode change that this search plans */
     bool no_share;                     /* the rules forbid shares */
+    bool smallest_first;               /* see place_rules.smallest_gpu */
     uint32_t contention;               /* a share goes where this is lowest */
     bool outside_busy, outside_memory; /* false in the view without holders */
     bool mps_blocks_apply;             /* false in the view without holders */

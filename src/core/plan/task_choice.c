@@ -185,14 +185,13 @@ static void offer_new(struct choice *best, struct choice base)
 }
 
 /*
- * If the request names GPU types or an amount of memory, prefer the GPU with the least memory, so
- * that small jobs leave large GPUs free. Returns 0 if the size does not matter.
+ * The GPU with the least memory is preferred, so that small jobs leave large GPUs free. Returns 0 if
+ * the size does not matter.
  */
-static uint32_t least_gpu(const struct request *r, const struct gpu_model *b)
+static uint32_t least_gpu(const struct request *r, const struct search_gpu *c)
 {
-    return r->gpu[0] || r->kind == REQUEST_BY_SIZE || r->mem_min_bytes
-               ? (uint32_t)(b->mem_bytes >> 20)
-               : 0;
+    bool names_size = r->gpu[0] || r->kind == REQUEST_BY_SIZE || r->mem_min_bytes;
+    return names_size || c->smallest_first ? (uint32_t)(c->gpu_model->mem_bytes >> 20) : 0;
 }
 
 bool choice_of_whole_gpu(struct search_gpu *c, const struct request *r, struct choice *ret)
@@ -207,7 +206,7 @@ bool choice_of_whole_gpu(struct search_gpu *c, const struct request *r, struct c
         return false;
     *ret = (struct choice){ .gpu = c,
                             .dominant = PPM,
-                            .gpu_mib = least_gpu(r, c->gpu_model),
+                            .gpu_mib = least_gpu(r, c),
                             .way = c->mig ? WAY_TURN : WAY_REUSE,
                             .destroyed = (uint32_t)c->piece_count,
                             .worth = (uint32_t)(c->from->outside_bytes >> 20),
@@ -265,7 +264,7 @@ void choice_offer_gpu(struct choice *best, struct search_gpu *c, const struct re
                                    .profile = fits[i].profile,
                                    .ci = compute_instance_slices(r->profile, fits[i].profile),
                                    .dominant = fits[i].dominant_ppm,
-                                   .gpu_mib = least_gpu(r, c->gpu_model),
+                                   .gpu_mib = least_gpu(r, c),
                                    .fit = (uint32_t)rank,
                                    .ordinal = c->from->gpu.ordinal };
             offer_profile(best, &base);
@@ -289,7 +288,7 @@ static void offer_share(struct choice *best, struct search_gpu *c, const struct 
                             .recalls =
                                 c->left_bytes - r->mem_bytes < inventory_borrowed_bytes(c->from),
                             .dominant = c->contention,
-                            .gpu_mib = least_gpu(r, c->gpu_model),
+                            .gpu_mib = least_gpu(r, c),
                             .way = c->mig ? WAY_TURN : WAY_REUSE,
                             .destroyed = (uint32_t)c->piece_count,
                             .worth = (uint32_t)((c->left_bytes - r->mem_bytes) >> 20),

@@ -160,7 +160,8 @@ struct sched_policy {
     struct sched_node node;
     struct sched_long_jobs long_jobs;
     enum sched_gpu_mem gpu_mem;
-    bool shortest_first;  /* among one user's jobs */
+    bool shortest_first;     /* among one user's jobs */
+    bool smallest_gpu_first; /* of the idle GPUs that fit, a job gets the one with least memory */
     bool adaptive_mig;    /* jobs may take a GPU in its current MIG mode; see plan/fixed_mode.h */
     bool dominant_charge; /* requested CPUs and RAM count like GPUs; see node/dominant_share.h */
 };

@@ -251,6 +251,7 @@ static int count_queue_gpu(const struct gpu_row *row, void *arg)
 static void adapt_to_personal_queue(struct sched_policy *policy)
 {
     policy->dominant_charge = false;
+    policy->smallest_gpu_first = false;
     if (!policy->service_gpus)
         policy->service_gpus = UINT32_MAX; /* there is nobody to leave GPUs to */
 }

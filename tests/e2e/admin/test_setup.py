@@ -98,7 +98,7 @@ def test_groups_that_come_later_go_into_a_file_that_nobody_has_changed(tmp_path)
 
 
 @pytest.mark.parametrize("name", ["divvy-25951cfe.yaml", "divvy-first-reload.yaml", "divvy-5fc1ebdd.yaml", "divvy-a5f721b2.yaml",
-                                  "divvy-20566477.yaml", "divvy-59fe8d46.yaml"])
+                                  "divvy-20566477.yaml", "divvy-59fe8d46.yaml", "divvy-4edab93f9.yaml"])
 def test_groups_are_added_to_an_unmodified_file_of_an_earlier_release(tmp_path, name):
     group = grp.getgrgid(os.getgid()).gr_name
     before = (harness.SOURCE / "tests/e2e/admin/earlier_setup" / name).read_text()

@@ -134,7 +134,8 @@ enum template_policy {
     TEMPLATE_AUTO_SPARE,
     TEMPLATE_OVERTIME,
     TEMPLATE_ADAPTIVE_MIG,
-    TEMPLATE_NO_OOM_RERUN
+    TEMPLATE_NO_OOM_RERUN,
+    TEMPLATE_SMALLEST_GPU
 };
 
 struct config_template {
@@ -146,6 +147,7 @@ struct config_template {
 
 /* Newest first. A file keeps its template when groups are added, so no other setting changes. */
 static const struct config_template templates[] = {
+    { &current_text, "'divvy reload'", TEMPLATE_SMALLEST_GPU, "gpus", "terminate" },
     { &current_text, "'divvy reload'", TEMPLATE_NO_OOM_RERUN, "gpus", "terminate" },
     { &current_text, "'divvy reload'", TEMPLATE_ADAPTIVE_MIG, "gpus", "terminate" },
     { &current_text, "'divvy reload'", TEMPLATE_OVERTIME, "gpus", "terminate" },
@@ -181,6 +183,11 @@ static const char adaptive_mig[] =
     "# While people work outside the queue, --gpu-mem does not enable MIG. A GPU that a monitor\n"
     "# keeps in MIG mode still serves --gpus 1, and an idle GPU leaves MIG mode again.\n"
     "adaptive_mig: on\n\n";
+
+static const char smallest_gpu_first[] =
+    "# Of the idle GPUs that fit, a job gets the one with the least memory, so that large GPUs\n"
+    "# stay free for large jobs. A job that needs more must say so, with --gpu-mem.\n"
+    "smallest_gpu_first: on\n\n";
 
 static const char default_time_comment[] =
     "# A job without --time can run until max_time. After default_time, it can be stopped for\n"
@@ -364,6 +371,8 @@ static char *config_text(char *const *groups, bool shared, const struct config_t
     text_add(&t, tpl->text->mode_hold);
     if (tpl->policy >= TEMPLATE_ADAPTIVE_MIG)
         text_add(&t, adaptive_mig);
+    if (tpl->policy >= TEMPLATE_SMALLEST_GPU)
+        text_add(&t, smallest_gpu_first);
     add_policy(&t, shared, tpl);
     if (tpl->policy >= TEMPLATE_ADAPTIVE_MIG)
         text_add(&t, user_quota);

@@ -49,6 +49,7 @@ void slurm_omissions_add(struct text *t, const struct divvyd_config *c)
         { c->keep.part_ppm, "keep, the GPUs for short jobs" },
         { c->gpu_mem == CONFIG_GPU_MEM_GROW, "gpu_mem: grow; a job gets the smallest slice" },
         { c->shortest_first, "shortest_first" },
+        { c->smallest_gpu_first, "smallest_gpu_first" },
         { c->dominant_charge, "dominant_charge; only GPUs are charged" },
         { c->oom_rerun, "oom_rerun" },
         { c->confine_containers, "confine_containers" },

@@ -369,6 +369,7 @@ struct place_rules replica_rules(const struct sched *s, const struct inventory *
 {
     struct place_rules rules = untimed_reservation_rules(s, with_bans);
     struct replica *r = q->replica;
+    rules.smallest_gpu = s->policy.smallest_gpu_first;
     if (rules.bans)
         rules.bans = untimed_reservation_bans(s, inv, &q->request);
     if (q->long_job)
