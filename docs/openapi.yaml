@@ -1389,6 +1389,7 @@ components:
           type: string
           nullable: true
           description: An informational message, for example that 10G selects a profile with 9.5 GiB
+        size_hint: {type: string, description: "With `smallest_gpu_first`: the smallest GPU that a job may get which states neither memory nor type, as a sentence. Absent if all such GPUs have one size"}
         cards:
           type: array
           items: {type: string}
@@ -1422,6 +1423,7 @@ components:
           type: array
           items: {type: string, nullable: true}
           description: The note for each accepted job, as in Submitted
+        size_hint: {type: string, description: "That of the first job that has one, as in Submitted"}
         cards:
           type: array
           items: {type: array, items: {type: string}}
@@ -2683,6 +2685,7 @@ components:
         next_wall_us: {type: integer, format: int64, description: "When the job was put first with `next`. Absent for other jobs"}
         next_of_all: {type: boolean, description: "An operator put it first, so it also precedes the jobs of other users. Absent for other jobs"}
         booking: {type: integer, description: The booking in which its latest attempt started. Absent for other jobs}
+        size_reason: {type: string, description: "Why its latest attempt got its size, if the request left that open: `least_memory`, `any_gpu`, `smallest_slice`, `share`, `undivided`, `outside_work`, `no_part_free`, `smaller_gpu`, `whole_gpu`, `half_gpu`, `equal_part`, `half_of_free` or `no_larger_slice`. Later releases can add values"}
         counts_as_ppm: {type: integer, description: "With `dominant_charge`: the millionths of a GPU that its CPUs or RAM count as. Absent unless that exceeds its GPUs"}
         soft_time: {type: boolean, description: "It has no time limit of its own, and `soft_defaults` gave it the longest possible one. Absent for other jobs"}
         nominal_us: {type: integer, description: "The length by which the job is admitted and classed as short or long. Absent if that is `limit_us`."}

@@ -66,6 +66,13 @@
 #include "daemon/vgpu/vgpus.h"
 
 #define ROUNDS_MAX 64
+
+static void respond_submitted(struct daemon *d, const struct deferred_reply *o)
+{
+    auto_free char *size_hint = submit_size_hint(d, o->id);
+    api_respond_submitted(o->request, o->id, submit_gpu_types(d, o->id), o->note, size_hint);
+}
+
 static void send_reply(struct daemon *d, struct deferred_reply *o)
 {
     switch (o->kind) {
@@ -77,11 +84,12 @@ static void send_reply(struct daemon *d, struct deferred_reply *o)
         submit_note_lease(d, o->id, &o->note);
         bookings_note_obstacles(d, o->id, true, &o->note);
         id_prefix_set_server(NULL);
-        api_respond_submitted(o->request, o->id, submit_gpu_types(d, o->id), o->note);
+        respond_submitted(d, o);
         break;
     case DEFERRED_BATCH: /* the jobs' GPU types are known only after scheduling */
         json_put(o->json, "cards", submit_gpu_types_of(d, json_object_get(o->json, "ids")));
         mig_advice_note_batch(d, o->json);
+        submit_put_size_hint(d, o->json);
         api_respond_json(o->request, take_ptr(o->json));
         break;
     case DEFERRED_OK:

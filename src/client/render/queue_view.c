@@ -18,6 +18,7 @@
 #include "core/messages/reason.h"
 #include "core/messages/share_usage.h"
 #include "core/job/output/job_notes.h"
+#include "core/messages/size_reason.h"
 
 #define REASON_COLUMNS_MIN ((size_t)20) /* as table_draw clips the last column */
 
@@ -486,6 +487,8 @@ static void rows_placement(struct table *t, const struct job_view *v)
         format_share_compute(&words, "  ", &p->terms);
         row(t, i ? "" : phrase_text(PHRASE_PLACEMENT_ROW, v->wording), words.buf);
     }
+    if (v->place.count)
+        row(t, "size", size_reason_text(size_reason_parse(v->size_reason)));
     row(t, "nodes", v->nodes);
     row_granted(t, v);
     row(t, phrase_text(PHRASE_GPU_TYPE_ROW, v->wording), v->gpu_model);

@@ -42,6 +42,7 @@ void client_submitted_done(struct client_submitted *s)
 {
     free(s->note);
     json_decref(s->gpus);
+    json_decref(s->size_hint);
     *s = (struct client_submitted){ .id = 0 };
 }
 
@@ -104,6 +105,7 @@ static int submit(struct client *c, const char *path, json_t *body, struct clien
     *ret = (struct client_submitted){ .id = (uint64_t)id,
                                       .note = copy_note(response),
                                       .gpus = json_incref(json_object_get(response, "cards")) };
+    ret->size_hint = json_incref(json_object_get(response, "size_hint"));
     return 0;
 }
 
@@ -162,6 +164,7 @@ void client_batch_done(struct client_batch *b)
     json_decref(b->ids);
     json_decref(b->notes);
     json_decref(b->gpus);
+    json_decref(b->size_hint);
     *b = (struct client_batch){ .ids = NULL };
 }
 
@@ -197,6 +200,7 @@ int client_post_batch(struct client *c, const char *route, json_t *body, uint64_
     ret->ids = json_incref(json_object_get(response, "ids"));
     ret->notes = json_incref(json_object_get(response, "notes"));
     ret->gpus = json_incref(json_object_get(response, "cards"));
+    ret->size_hint = json_incref(json_object_get(response, "size_hint"));
     ret->batch_id = (uint64_t)json_get_integer(response, "batch_id");
     json_int_t at = json_integer_value(json_object_get(refused, "index"));
     if (n < count && at >= 0 && (size_t)at < count)

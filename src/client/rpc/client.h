@@ -61,8 +61,9 @@ char *client_root(const char *root);
 /* divvyd's response to an accepted job. */
 struct client_submitted {
     uint64_t id;
-    char *note;   /* a notice for the user, or NULL */
-    json_t *gpus; /* names of the GPU models it may run on; NULL or []: all GPUs are alike */
+    char *note;        /* a notice for the user, or NULL */
+    json_t *gpus;      /* names of the GPU models it may run on; NULL or []: all GPUs are alike */
+    json_t *size_hint; /* a sentence for a terminal, or NULL */
 };
 void client_submitted_done(struct client_submitted *s);
 
@@ -71,9 +72,10 @@ int client_submit(struct client *c, const struct job_spec *spec, struct client_s
                   struct err *e);
 /* divvyd's response to a batch. The lists have one entry per accepted job, in order. */
 struct client_batch {
-    json_t *ids;   /* NULL: no job was accepted */
-    json_t *notes; /* strings; null for a job without a notice */
-    json_t *gpus;  /* lists as in client_submitted */
+    json_t *ids;       /* NULL: no job was accepted */
+    json_t *notes;     /* strings; null for a job without a notice */
+    json_t *gpus;      /* lists as in client_submitted */
+    json_t *size_hint; /* that of the first job that has one, or NULL */
     size_t refused;
     uint64_t batch_id; /* 0: no job was accepted, or the server has no batches */
 };

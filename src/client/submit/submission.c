@@ -677,6 +677,7 @@ int submission_send(const struct session *session, struct client *c, struct job_
     if (gpu_constraint_apply(c, spec, &e) < 0 || client_submit(c, spec, ret, &e) < 0)
         return subcommand_fail(session, &e);
     submit_notice_print(ret->note);
+    submit_notice_print_hint(json_string_value(ret->size_hint));
     return STATUS_OK;
 }
 

@@ -36,3 +36,9 @@ void submit_notice_print(const char *note)
     }
     advice_print("%s", words);
 }
+
+void submit_notice_print_hint(const char *hint)
+{
+    if (hint && isatty(STDERR_FILENO))
+        advice_print("%s", hint);
+}

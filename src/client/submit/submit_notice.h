@@ -9,5 +9,7 @@
 
 /* Prints the note to standard error. Does nothing if it is NULL. */
 void submit_notice_print(const char *note);
+/* Prints the hint only if standard error is a terminal. Does nothing if it is NULL. */
+void submit_notice_print_hint(const char *hint);
 
 #endif

@@ -255,7 +255,8 @@ struct job_attrs {
     bool tenant; /* runs inside the allocation of a benchmark, uncharged; only divvyd sets it */
     /* The service that it belongs to, or "". Only divvyd sets it; no submission can. */
     char service[JOB_SERVICE_MAX + 1];
-    char changed_by[33]; /* the last user other than its owner who changed it, or "" */
+    char changed_by[33];  /* the last user other than its owner who changed it, or "" */
+    char size_reason[16]; /* of its latest attempt, as a name of size_reason.h */
     uint32_t output_number, error_number; /* in the file names (default_output.h); 0: none */
     uint32_t booking; /* the booking in which its latest attempt started; 0: none */
 };

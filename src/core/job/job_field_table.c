@@ -151,6 +151,7 @@ static const struct job_field table[] = {
     { "bound_us", AT(bound_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },
     { "extended_us", AT(extended_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },
     { "spent_us", AT(spent_us), TEXT_DURATION_MAX_US, STORED },
+    { "size_reason", AT(size_reason), 0, PUBLIC | STORED | SPARSE },
     { "counts_as_ppm", AT(counts_as_ppm), INT64_MAX, PUBLIC | STORED | SPARSE },
     { "soft_time", AT(soft_time), 0, PUBLIC | STORED | SPARSE },
     { "soft_mem", AT(soft_mem), 0, PUBLIC | SPARSE },

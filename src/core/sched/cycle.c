@@ -4,6 +4,7 @@
 #include "core/sched/passes/passes.h"
 #include "core/sched/passes/start_checks.h"
 #include "core/sched/sizing/larger_allocation.h"
+#include "core/sched/sizing/size_choice.h"
 
 static void release_due(struct sched *s, int64_t now_us)
 {
@@ -58,6 +59,8 @@ int sched_next(struct sched *s, const struct inventory *inv, struct now now,
 {
     if (!next_smallest_fit(s, inv, now, ret))
         return whole_gpu_fallback(s, inv, now, ret);
+    const struct request *r = &entries_get(&s->entries, ret->job_id)->group->query->request;
+    ret->size_reason = size_choice_explain(&s->policy, inv, r, &ret->place);
     allocation_grow(s, inv, now, ret);
     pass_leave_room(s, inv, now, ret);
     return 1;

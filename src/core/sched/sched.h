@@ -90,6 +90,7 @@
 #include "core/job/job.h"
 #include "core/job/qos.h"
 #include "core/job/reason.h"
+#include "core/job/size_reason.h"
 #include "core/plan/availability.h"
 #include "core/plan/free_placements.h"
 #include "core/plan/place.h"
@@ -369,6 +370,7 @@ struct sched_decision {
     struct placement place;
     struct plan plan; /* empty: no MIG reconfiguration is needed */
     bool backfill;    /* it passes jobs that are ahead of it, without delaying them */
+    enum size_reason size_reason;
 };
 void sched_decision_done(struct sched_decision *d);
 

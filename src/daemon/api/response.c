@@ -133,12 +133,14 @@ static void release_request(struct api_request *req)
 }
 
 void api_respond_submitted(struct api_request *req, uint64_t id, json_t *take_gpus,
-                           const char *note)
+                           const char *note, const char *size_hint)
 {
     json_t *j = json_object();
     json_put_u64(j, "id", id);
     json_put_text(j, "note", note);
     json_put(j, "cards", take_gpus ? take_gpus : json_array());
+    if (size_hint)
+        json_put_text(j, "size_hint", size_hint);
     request_reply(req, 201, j);
     release_request(req);
 }

@@ -313,6 +313,28 @@ static bool is_of_use(const struct inventory_gpu *gpu, const struct request *r)
     return request_fits_gpu(r, &gpu->gpu, fits) || sharing_can_serve(gpu, r);
 }
 
+static bool is_whole_for_outside_work(const struct daemon *d, const struct inventory_gpu *gpu)
+{
+    const struct job *j = gpu->holder.kind == HOLDER_JOB ? jobs_find(d, gpu->holder.job_id) : NULL;
+    return j && size_reason_parse(j->size_reason) == SIZE_OUTSIDE_WORK;
+}
+
+/* Otherwise nothing says why a small job has a whole GPU. */
+static void why_kept_whole(const struct daemon *d, const struct request *r, struct why_view *v)
+{
+    const struct inventory *inv = gpus_cached_inventory(d);
+    AUTO(text) struct text gpus = TEXT_INIT;
+    for (const struct inventory_gpu *c = inv->gpus; c < inv->gpus + inv->gpu_count; c++)
+        if (is_whole_for_outside_work(d, c) && is_of_use(c, r))
+            text_addf(&gpus, "%sgpu%u", gpus.len ? ", " : "", c->gpu.ordinal);
+    if (gpus.len)
+        why_view_add(v, "MIG",
+                     "work outside the queue keeps %s whole, although a slice would suffice for "
+                     "the job there. --gpu-mem does not enable MIG for a day after such work, or "
+                     "while a GPU is in pool off; with --exact it does",
+                     gpus.buf);
+}
+
 /* A terminal omits the GPUs that could never serve the request. */
 static void why_useful_gpus(struct daemon *d, const struct request *r, struct now now,
                             struct why_view *v)
@@ -349,6 +371,8 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
         why_not_whole(&x, v);
     if (!blocked)
         why_not_shared(d, j, v);
+    if (!blocked)
+        why_kept_whole(d, &wanted, v);
     auto_free char *advice = leases_advice(d, j);
     if (advice)
         why_view_add(v, "lease", "%s", advice);

@@ -94,6 +94,10 @@ char *submit_warn_request(const struct daemon *d, const struct request *r);
 const char *submit_warn_limits(const struct daemon *d, const struct job_spec *s);
 /* The job may get a slice or GPU below --gpu-mem, or has a larger one. Replaces *note, which may be NULL. */
 void submit_note_size(const struct daemon *d, uint64_t id, char **note);
+/* Names the smallest GPU that the job may get, if it states no size; or NULL. The caller frees it. */
+char *submit_size_hint(const struct daemon *d, uint64_t id);
+/* Adds the first such hint to the response for a batch. */
+void submit_put_size_hint(const struct daemon *d, json_t *response);
 /* Adds a note if aftercorr pairs a task of job `id` with one that has other parameter values. */
 void submit_note_pairs(struct daemon *d, const struct job_spec *s, uint64_t id, struct text *t);
 /* Adds what submit_check reduced, and how many GPUs the job's CPUs or RAM count as. */

@@ -44,6 +44,7 @@ static bool start_in(struct daemon *d, const struct sched_decision *s, uint32_t 
     a->placed_boot_us = now.boot_us;
     port_choose(j);
     j->booking = booking;
+    text_fit(j->size_reason, sizeof j->size_reason, size_reason_name(s->size_reason));
     j->passed_reservation = overtime_passes_reservation(j, booking != 0, now);
     if (store_add_attempt(d->store, j->id, a->number, &a->place, now, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);

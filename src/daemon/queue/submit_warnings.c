@@ -16,7 +16,8 @@
 #include "daemon/queue/mig_advice.h"
 #include "daemon/queue/queue.h"
 
-#define PAIRS_COMPARED 100u /* of the first tasks, besides the last */
+#define PAIRS_COMPARED 100u                       /* of the first tasks, besides the last */
+#define HINT_DIFFERENCE_BYTES (UINT64_C(1) << 30) /* models that are closer have the same size */
 
 char *submit_warn_request(const struct daemon *d, const struct request *r)
 {
@@ -187,6 +188,42 @@ void submit_note_size(const struct daemon *d, uint64_t id, char **note)
         return;
     auto_free char *rest = *note;
     *note = rest ? text_fmt("%s. %s", slice, rest) : take_ptr(slice);
+}
+
+static bool takes_any_gpu(const struct request *r)
+{
+    bool states_size = r->mem_min_bytes || r->auto_mem || r->gpu[0];
+    return r->kind == REQUEST_GPUS && !states_size;
+}
+
+char *submit_size_hint(const struct daemon *d, uint64_t id)
+{
+    const struct job *j = jobs_find(d, id);
+    bool gets_smallest = d->config.smallest_gpu_first && !d->personal;
+    if (!gets_smallest || !j || !takes_any_gpu(&j->request))
+        return NULL;
+    const struct inventory *inv = gpus_cached_inventory(d);
+    auto_free const struct gpu_model **models = mem_new((inv->gpu_count + 1) * sizeof(*models));
+    if (gpu_models_matching(inv, "", models, 1) < 2)
+        return NULL;
+    size_t count = place_list_gpu_types(inv, &j->request, models);
+    if (!count || models[count - 1]->mem_bytes < models[0]->mem_bytes + HINT_DIFFERENCE_BYTES)
+        return NULL;
+    struct text t = TEXT_INIT;
+    text_add(&t, "this job may get a GPU of ");
+    text_add_size(&t, models[0]->mem_bytes);
+    text_add(&t, "; for a larger one, add --gpu-mem SIZE");
+    return text_take(&t);
+}
+
+void submit_put_size_hint(const struct daemon *d, json_t *response)
+{
+    const json_t *ids = json_object_get(response, "ids");
+    auto_free char *hint = NULL;
+    for (size_t i = 0; !hint && i < json_array_size(ids); i++)
+        hint = submit_size_hint(d, (uint64_t)json_integer_value(json_array_get(ids, i)));
+    if (hint)
+        json_put_text(response, "size_hint", hint);
 }
 
 static int take_owner(const struct job_row *row, void *uid)

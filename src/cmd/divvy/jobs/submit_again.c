@@ -54,6 +54,7 @@ static int submit_copy(const struct session *s, struct client *c, const struct s
     if (r < 0)
         return subcommand_fail(s, &e);
     submit_notice_print(job.note);
+    submit_notice_print_hint(json_string_value(job.size_hint));
     note_what_is_kept(c, call, v, NULL, change);
     int status = submit_print_copy(s, call, "submitted", &job);
     bool waits = call->wait && !resumes_sweep(call);

@@ -1,4 +1,5 @@
 /* `divvy submit --batch`: validates a file of jobs, then submits them in chunks. */
+#include "client/submit/submit_notice.h"
 #include "cmd/divvy/jobs/submit_list.h"
 
 #include <errno.h>
@@ -195,6 +196,7 @@ struct chunk {
 /* divvyd's results for the accepted jobs, in submission order. */
 struct accepted {
     json_t *ids, *notes, *gpus;
+    bool has_size_hint; /* it was printed */
     uint64_t batch_id;
     size_t expected; /* jobs in the file */
     struct batch_warnings warnings_seen;
@@ -214,6 +216,9 @@ static void add_accepted(struct accepted *t, const struct client_batch *b)
     size_t i;
     json_t *id;
     t->batch_id = b->batch_id;
+    if (!t->has_size_hint)
+        submit_notice_print_hint(json_string_value(b->size_hint));
+    t->has_size_hint |= b->size_hint != NULL;
     json_array_foreach(b->ids, i, id)
     {
         json_t *note = json_array_get(b->notes, i);

@@ -367,6 +367,7 @@ void pass_leave_room(struct sched *s, const struct inventory *inv, struct now no
         return;
     }
     moved.backfill = d->backfill;
+    moved.size_reason = d->size_reason;
     sched_decision_done(d);
     *d = moved;
 }

@@ -209,6 +209,7 @@ static void prefer_smaller_gpu(struct sched *s, const struct inventory *inv, con
             continue;
         if (soft_limit_allows(s, e->group, &moved.place)) {
             replace_decision(d, &moved);
+            d->size_reason = SIZE_SMALLER_GPU;
             return;
         }
         sched_decision_done(&moved);
@@ -220,6 +221,7 @@ struct growth {
     const struct gpu_model *model;
     uint32_t mem_ppm;    /* at most this much memory */
     uint32_t excess_ppm; /* less than this much compute */
+    bool is_crowded;     /* the free compute set that bound, and not the equal part */
 };
 
 static struct growth growth_of(struct sched *s, const struct inventory *inv,
@@ -233,7 +235,8 @@ static struct growth growth_of(struct sched *s, const struct inventory *inv,
     size_t crowded = equal_part_crowded_units(s, inv, model, g->uid);
     return (struct growth){ .model = model,
                             .mem_ppm = MAX_OF(room_ppm, has_ppm),
-                            .excess_ppm = excess_compute_ppm(r, model, MIN_OF(equal, crowded)) };
+                            .excess_ppm = excess_compute_ppm(r, model, MIN_OF(equal, crowded)),
+                            .is_crowded = crowded < equal };
 }
 
 static uint32_t task_compute_ppm(const struct request *r, const struct placement *p)
@@ -273,6 +276,21 @@ static void grow_within(struct sched *s, const struct inventory *inv, const stru
     }
 }
 
+/* Names the bound that the job has reached with this placement. */
+static enum size_reason end_of_growth(const struct request *r, const struct growth *most,
+                                      const struct placement *p)
+{
+    uint32_t has_ppm = task_compute_ppm(r, p);
+    uint32_t in_room_ppm = next_compute_ppm(r, most->model, most->mem_ppm, UINT32_MAX);
+    if (has_ppm < next_compute_ppm(r, most->model, most->mem_ppm, most->excess_ppm))
+        return SIZE_NO_LARGER_SLICE;
+    if (has_ppm < in_room_ppm)
+        return most->is_crowded ? SIZE_HALF_OF_FREE : SIZE_EQUAL_PART;
+    if (has_ppm == PPM)
+        return SIZE_WHOLE_GPU;
+    return most->mem_ppm == PPM / 2 ? SIZE_HALF_GPU : SIZE_NO_LARGER_SLICE;
+}
+
 void allocation_grow(struct sched *s, const struct inventory *inv, struct now now,
                      struct sched_decision *d)
 {
@@ -282,10 +300,11 @@ void allocation_grow(struct sched *s, const struct inventory *inv, struct now no
     prefer_smaller_gpu(s, inv, e, now, d);
     const struct request *r = &e->group->query->request;
     bool states_compute = r->compute_ppm && !r->auto_mem;
-    if (!sliced_model(inv, &d->place) || states_compute)
+    if (!sliced_model(inv, &d->place) || states_compute || task_compute_ppm(r, &d->place) == PPM)
         return;
     struct growth most = growth_of(s, inv, e->group, &d->place);
     grow_within(s, inv, e, &most, now, d);
+    d->size_reason = end_of_growth(r, &most, &d->place);
 }
 
 /* ---- fallback ---- */
@@ -424,6 +443,7 @@ bool whole_gpu_fallback(struct sched *s, const struct inventory *inv, struct now
         job_group_enqueue(reserved->list[i].entry);
     on_first_jobs_outdated(s);
     best.decision.backfill = s->passed_over;
+    best.decision.size_reason = SIZE_NO_PART_FREE;
     if (best.entry)
         *ret = best.decision;
     return best.entry;
