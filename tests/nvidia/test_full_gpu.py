@@ -1,4 +1,4 @@
-"""Jobs fill one A100 under the initial configuration, and each sees its own slice through NVIDIA's NVML."""
+"""Jobs fill the A100 under the initial configuration, and each sees its own slice through NVIDIA's NVML."""
 
 import re
 import subprocess
@@ -12,12 +12,17 @@ import real_nvidia
 # Lists its devices, and stays until the test ends.
 JOB = """"$DIVVY_TEST_REAL_NVML/bin/nvidia-smi" -L >"$DIVVY_JOB_ID.new" && mv "$DIVVY_JOB_ID.new" "$DIVVY_JOB_ID.seen"
 exec sleep 3600"""
+FIRST_UID = 60001
 
 
 @pytest.fixture
 def queue(box):
+    return start(box, "a100-80gb")
+
+
+def start(box, gpus):
     host.require("device filter", "device nodes")
-    real_nvidia.up(box.machine, "a100-80gb")
+    real_nvidia.up(box.machine, gpus)
     divvy = box.divvy
     divvy.configure(divvy.run("setup", "--print-config").stdout + "node: {cpus: 28, memory: 256G}\n")
     divvy.start()
@@ -53,3 +58,17 @@ def test_seven_interactive_jobs_share_the_gpu(box, queue):
         for client in clients:
             client.kill()
             client.wait()
+
+
+@pytest.mark.root
+def test_six_users_who_request_8g_run_together_on_two_gpus(box):
+    box.folder.chmod(0o1777)
+    queue = start(box, "a100-80gb:2")
+    jobs = []
+    for uid in range(FIRST_UID, FIRST_UID + 6):
+        jobs.append(queue.submit("--gpu-mem", "8G", "--", "sh", "-c", JOB, user=uid))
+        queue.wait_state(jobs[-1], "running")
+    assert len(slices_seen(box, 6)) == 6
+    for view in map(queue.show, jobs):
+        assert view["state"] == "running"
+        assert view["place"][0]["uuid"] in (box.folder / f"{view['id']}.seen").read_text()

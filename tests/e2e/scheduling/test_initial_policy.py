@@ -87,8 +87,8 @@ def test_doctor_names_the_changes_to_an_earlier_policy(box):
 @pytest.mark.root
 def test_the_default_ram_limit_does_not_grow(box):
     require("memory controller")
-    box.machine.up("a100-80gb:2")
-    box.divvy.configure(initial_config() + "node: {memory: 64G}\n")
+    box.machine.up("a100-80gb:3")
+    box.divvy.configure(initial_config() + "node: {memory: 96G}\n")
     divvy = box.divvy.start()
     grown = divvy.submit("--gpu-mem", "8G", "--", "sleep", "600")
     divvy.wait_state(grown, "running")

@@ -22,16 +22,23 @@ def number(cell: str) -> float:
 
 
 def test_light_jobs_do_not_take_the_room_of_those_that_wait():
-    rows, _ = table("--no-layouts")
+    rows, _ = table("--no-layouts", "--samples", 3)
     whole, plain, exact = (rows[name] for name in ("whole GPUs", "Divvy", "Divvy, --exact"))
     assert number(whole["USED"]) < 40 and number(whole["TENANTS"]) <= 1
-    assert number(plain["USED"]) >= 78
-    assert number(exact["USED"]) >= 85
-    assert number(exact["ALL"]) < number(plain["ALL"]) < number(whole["ALL"]) / 15
+    assert number(plain["USED"]) >= 85 and number(exact["USED"]) >= 85
+    assert number(plain["PROMPT"]) >= 72
+    assert number(exact["ALL"]) < number(plain["ALL"]) <= 6.7
+
+
+def test_three_users_are_served_about_as_well_as_sixty():
+    rows, _ = table("--no-layouts", "--users", 3, "--samples", 3)
+    assert number(rows["Divvy"]["USED"]) >= 85
+    assert number(rows["Divvy"]["PROMPT"]) >= 65
+    assert number(rows["Divvy"]["ALL"]) <= 7
 
 
 def test_the_fixed_layouts_are_rivals_and_every_loss_is_marked():
-    rows, layouts = table("--gpus", 2, "--days", 2)
+    rows, layouts = table("--gpus", 2, "--days", 2, "--users", 30)
     whole, backlog, busy = rivals = [rows[name] for name in ("whole GPUs", "fixed, for backlog", "fixed, for 70% load")]
     assert number(backlog["USED"]) >= number(busy["USED"]) > number(whole["USED"])
     assert number(busy["ALL"]) <= number(backlog["ALL"]) < number(whole["ALL"])

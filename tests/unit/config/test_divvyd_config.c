@@ -58,6 +58,19 @@ static void the_rerun_on_a_whole_gpu_is_opt_in(void **state)
     assert_int_equal(parse("oom_rerun: twice", &c, NULL), -EINVAL);
 }
 
+static void the_smallest_gpu_goes_first_only_with_its_key(void **state)
+{
+    (void)state;
+    struct divvyd_config c;
+    assert_int_equal(parse("gpu_mem: grow", &c, NULL), 0);
+    assert_false(c.smallest_gpu_first);
+    divvyd_config_done(&c);
+    assert_int_equal(parse("smallest_gpu_first: on", &c, NULL), 0);
+    assert_true(c.smallest_gpu_first);
+    divvyd_config_done(&c);
+    assert_int_equal(parse("smallest_gpu_first: rtx4090", &c, NULL), -EINVAL);
+}
+
 static void server_is_as_written(const struct divvyd_config *c)
 {
     assert_string_equal(c->driver_root, "/run/divvy-sim/root");
@@ -522,6 +535,7 @@ int main(void)
         cmocka_unit_test(an_unknown_key_is_refused_with_the_nearest),
         cmocka_unit_test(bad_values_are_refused_at_their_place),
         cmocka_unit_test(the_rerun_on_a_whole_gpu_is_opt_in),
+        cmocka_unit_test(the_smallest_gpu_goes_first_only_with_its_key),
         cmocka_unit_test(account_names_are_validated),
         cmocka_unit_test(accounts_form_a_tree_with_limits),
         cmocka_unit_test(qos_definitions_are_read),

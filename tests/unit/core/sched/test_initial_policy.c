@@ -425,6 +425,71 @@ static void twenty_users_who_wait_together_fill_four_gpus(void **state)
     assert_true(start_count >= 17); /* their parts are rounded up */
 }
 
+static void six_users_who_come_one_by_one_fit_on_two_gpus(void **state)
+{
+    (void)state;
+    begin(2);
+    for (uid_t user = 0; user < 6; user++)
+        submit(1 + user, user, HOUR, ask_mem(8));
+    assert_starts(1, 2, 3, 4, 5, 6);
+}
+
+static void a_users_own_slices_are_no_crowd(void **state)
+{
+    for (uid_t user = ALICE; user <= BOB; user++) {
+        begin(1);
+        for (uint64_t id = 1; id <= 3; id++)
+            submit(id, ALICE, HOUR, ask_slices("1g.10gb", 1));
+        submit(4, user, HOUR, ask_mem(8));
+        assert_string_equal(held_by(4), user == ALICE ? "4g.40gb" : "2g.20gb");
+        end_server(state);
+    }
+}
+
+static void slices_that_start_together_leave_half_a_gpu(void **state)
+{
+    (void)state;
+    begin(1);
+    enqueue(job_of(1, ALICE, HOUR, ask_slices("2g.20gb", 1)));
+    submit(2, ALICE, HOUR, ask_slices("2g.20gb", 1));
+    submit(3, BOB, HOUR, ask_slices("3g.40gb", 1));
+    assert_starts(1, 2, 3);
+}
+
+static enum size_reason size_reason_of(uint64_t id, uid_t user, struct request r)
+{
+    AUTO(sched_decision) struct sched_decision d = { .job_id = 0 };
+    enqueue(job_of(id, user, HOUR, r));
+    sched_cycle(queue, now);
+    assert_int_equal(sched_next(queue, &inv, now, &d), 1);
+    assert_null(server_apply(&inv, &d, HOUR, now));
+    sched_start(queue, id, &d.place, charge_dominant_ppm(&d.place), now.boot_us);
+    return d.size_reason;
+}
+
+static void each_start_names_the_rule_that_set_its_size(void **state)
+{
+    struct request exact = ask_mem(8);
+    exact.exact = true;
+    begin(3);
+    assert_int_equal(size_reason_of(1, ALICE, ask_mem(8)), SIZE_WHOLE_GPU);
+    assert_int_equal(size_reason_of(2, ALICE, ask_mem(8)), SIZE_HALF_GPU);
+    assert_int_equal(size_reason_of(3, ALICE, ask_mem(8)), SIZE_NO_LARGER_SLICE);
+    assert_int_equal(size_reason_of(4, BOB, ask_mem(8)), SIZE_HALF_OF_FREE);
+    assert_int_equal(size_reason_of(5, BOB, exact), SIZE_SMALLEST_SLICE);
+    assert_int_equal(size_reason_of(6, BOB, ask_slices("1g.10gb", 1)), SIZE_AS_REQUESTED);
+    end_server(state);
+    begin(1);
+    submit(1, ALICE, HOUR, ask_slices("1g.10gb", 1));
+    submit(2, BOB, HOUR, ask_slices("1g.10gb", 1));
+    assert_int_equal(size_reason_of(3, CAROL, ask_mem(8)), SIZE_EQUAL_PART);
+    end_server(state);
+    begin_with(GPU_MEM_GROW, 1, 2);
+    assert_int_equal(size_reason_of(1, ALICE, ask_mem(8)), SIZE_SMALLER_GPU);
+    assert_int_equal(size_reason_of(2, ALICE, ask_gpus(1)), SIZE_ANY_GPU);
+    assert_int_equal(size_reason_of(3, ALICE, ask_mem(8)), SIZE_NO_PART_FREE);
+}
+
 static void the_users_of_one_account_count_singly(void **state)
 {
     (void)state;
@@ -855,6 +920,10 @@ int main(void)
         TEST(a_backlog_gets_halves),
         TEST(users_who_wait_together_get_equal_parts),
         TEST(twenty_users_who_wait_together_fill_four_gpus),
+        TEST(six_users_who_come_one_by_one_fit_on_two_gpus),
+        TEST(a_users_own_slices_are_no_crowd),
+        TEST(slices_that_start_together_leave_half_a_gpu),
+        TEST(each_start_names_the_rule_that_set_its_size),
         TEST(the_users_of_one_account_count_singly),
         TEST(the_users_of_running_slices_count),
         TEST(the_tasks_of_a_job_divide_its_part),
