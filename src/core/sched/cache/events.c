@@ -91,6 +91,7 @@ void on_timeline_changed(struct sched *s)
 
 void on_reservation_created(struct sched *s)
 {
+    s->heap_stale = true; /* a job that had to leave room for this one may be free to start */
     on_first_jobs_outdated(s);
     forget_placements(s);
 }

@@ -215,8 +215,10 @@ static bool try_queue(struct sched *s, const struct inventory *inv, struct now n
             return true;
         }
         if (s->policy.strict && fit_query_result(s, e->group->query) != FIT_NEVER &&
-            e->group->limited != s->cycle)
+            e->group->limited != s->cycle) {
             s->line_count = 0;
+            s->heap_stale = false;
+        }
     }
     return false;
 }
