@@ -14,6 +14,7 @@
 
 #define SAMPLE_EVERY_US CLOCK_SECOND
 #define RETELL_FACTOR 2
+#define DEFAULT_SUFFICES_PERCENT 90
 
 static int open_dir(const struct job *j, int *ret_dir)
 {
@@ -70,6 +71,15 @@ static void tell_reserved(const struct job *j)
     if (j->counts_as_ppm && !j->daemon->personal)
         text_addf(&t, ", which counts as %.2f GPUs toward your fair-share usage",
                   (double)j->counts_as_ppm / PPM);
+    tell(j, t.buf);
+}
+
+static void tell_shrunk(const struct job *j)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, "uses less RAM again, and now has ");
+    text_add_size(&t, allowed_bytes(j->attempt->ram));
+    text_add(&t, " reserved");
     tell(j, t.buf);
 }
 
@@ -131,6 +141,21 @@ static void grow(struct job *j, uint64_t used_bytes, struct now now)
         reserve(j, bytes);
 }
 
+/* The margin keeps a use that hovers around a size from changing the reservation each time. */
+static void shrink(struct job *j, uint64_t used_bytes)
+{
+    struct err e = ERR_INIT;
+    const struct ram_record *r = j->attempt->ram;
+    bool default_suffices = used_bytes <= r->limit_bytes / 100 * DEFAULT_SUFFICES_PERCENT;
+    uint64_t bytes = default_suffices ? 0 : sched_ram_with_margin(used_bytes);
+    const struct jobdir_ram ram = { .reserved_bytes = bytes, .told_bytes = bytes };
+    if (bytes >= r->saved.reserved_bytes || !commit_begin_write(j->daemon) || !save(j, &ram))
+        return;
+    if (job_resize_ram(j, bytes, &e) < 0)
+        job_log(j, LOG_ERROR, "%s", e.text);
+    tell_shrunk(j);
+}
+
 /* ---- sampling ---- */
 
 /* False if `started` or the cgroup cannot be read now. */
@@ -162,6 +187,8 @@ static void sample(struct job *j, struct now now)
         d->schedule = true;
     if (used > allowed_bytes(r) && may_grow)
         grow(j, used, now);
+    else if (used && job_is_replica(&j->facts)) /* 0: its use is unknown */
+        shrink(j, used);
 }
 
 static bool is_due(const struct job *j, struct now now)

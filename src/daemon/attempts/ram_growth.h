@@ -5,6 +5,8 @@
  * job exceeds its limit, its reservation grows if it can, and a note says whether it did. The
  * note is replaced only when that changes, or the reservation has doubled.
  *
+ * A replica never ends, so its reservation also shrinks with its use, down to its default.
+ *
  * The reservation is kept in the job directory (host/jobdir/ram_file.h), so it survives a restart
  * of divvyd, and the next attempt starts without it. Nothing here stops a job: the supervisor does
  * that, when the host is short of RAM (host/cgroup/soft_memory.h).
