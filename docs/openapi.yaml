@@ -2173,6 +2173,7 @@ components:
         open: {type: integer, description: Open connections}
         failures: {type: integer, description: Consecutive failures}
         failed_requests: {type: integer, description: "Requests that failed in a row, once the endpoint prefers other replicas for that; otherwise 0"}
+        job_waiting_for_ram: {type: integer, nullable: true, description: "A job that this replica's RAM keeps waiting"}
         load_us: {type: integer, nullable: true, description: "Its loading time or, until it is ready, the service's last one"}
         retry_wall_us: {type: integer, nullable: true, description: "In back-off, its next start; while waiting, the expected one"}
         port: {type: integer, nullable: true, description: The first of its ten TCP ports; only for the owner and operators}
@@ -2533,7 +2534,7 @@ components:
           enum: [told, no_room, reserved, next, kept, machine_kept, maintenance, held,
                  held_by_owner, held_by_operator, begins, dependency, dependency_any, array,
                  deadline, limit, over_limit, memory, cpus, jobs, memory_never, cpus_never,
-                 not_allowed,
+                 not_allowed, replica_ram,
                  headroom, counts_as, may_end_sooner, start_failed, overtime_warning, overtime,
                  memory_asked, cpus_asked, to_start, to_complete, to_fail, to_end, namesake,
                  dropped, no_card, no_card_open, unknown_card, unknown_profile, too_large,

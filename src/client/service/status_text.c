@@ -155,6 +155,8 @@ static void add_replica_notes(struct text *t, const struct service_view *v,
     }
     if (r->failures)
         text_addf(next_note(t), "%u failure%s", r->failures, plural(r->failures));
+    if (r->job_waiting_for_ram)
+        text_addf(next_note(t), "its RAM keeps job %" PRIu64 " waiting", r->job_waiting_for_ram);
     if (r->retry_wall_us > now_wall_us) {
         text_add(next_note(t), "starts in ");
         text_add_duration(t, r->retry_wall_us - now_wall_us);

@@ -157,6 +157,7 @@ static const struct {
     [REASON_RETRIED] = { "retried", COUNT | MAX },
     [REASON_RETRIED_LATER] = { "retried_later", 0 },
     [REASON_MAY_END_SOONER] = { "may_end_sooner", JOB },
+    [REASON_REPLICA_RAM] = { "replica_ram", JOB | NAME | COUNT | USED | MAX },
     [REASON_NOT_ALLOWED] = { "not_allowed", TEXT },
     [REASON_START_FAILED] = { "start_failed", TEXT | FROM | UNTIL },
     [REASON_EXIT_CODE] = { "exit_code", COUNT },

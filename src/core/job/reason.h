@@ -233,6 +233,8 @@ enum reason_code {
     REASON_OVERTIME,         /* job, user: it was stopped for that job; 0: for maintenance */
     REASON_MAY_END_SOONER,   /* job: the start time assumes that this job uses all of max_time */
     REASON_NOT_ALLOWED,      /* text: why the configuration in force refuses a waiting job */
+    /* job, name, count: replica NAME.COUNT has `used` bytes of RAM, and started with `max` */
+    REASON_REPLICA_RAM,
     REASON_CODES,
 };
 

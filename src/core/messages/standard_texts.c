@@ -221,6 +221,9 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_IDLE] = CAUSE "it was idle for {length:duration}: " IDLE_EVIDENCE,
     [REASON_RETRIED] = "{max?retry {count} of {max}|retried}",
     [REASON_RETRIED_LATER] = "retrying every minute",
+    [REASON_REPLICA_RAM] = "; the replica {name}.{count} has {used>max?grown from {max:size} to }"
+                           "{used:size} of RAM, and does not end by itself{used>max?; its owner "
+                           "can restart it, or limit it with --mem}",
     [REASON_NOT_ALLOWED] = "no longer allowed: {text}",
     [REASON_START_FAILED] = "{text}{until?; next try at {until:time}}",
     [REASON_AUTO_TOO_SMALL] = CAUSE "it ran out of memory with the {max:size} from --gpu-mem auto",

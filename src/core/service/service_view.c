@@ -71,6 +71,7 @@ static const struct json_row replica_rows[] = {
     { "open", REPLICA(open) },
     { "failures", REPLICA(failures) },
     { "failed_requests", REPLICA(failed_requests) },
+    { "job_waiting_for_ram", REPLICA(job_waiting_for_ram), JSON_OR_NULL },
     { "load_us", REPLICA(load_us), JSON_OR_NULL, JSON_TIME },
     { "retry_wall_us", REPLICA(retry_wall_us), JSON_OR_NULL, JSON_TIME },
     { "port", REPLICA(port), JSON_OR_NULL | JSON_PRIVATE },

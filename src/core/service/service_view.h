@@ -46,13 +46,14 @@ struct replica_view {
     uint32_t version; /* of the spec that it runs */
     enum replica_state state;
     int64_t since_wall_us;
-    uint64_t job;               /* 0: none */
-    struct placement placement; /* owned */
-    uint32_t open;              /* open connections */
-    uint32_t failures;          /* consecutive */
-    uint32_t failed_requests;   /* in a row, while the endpoint avoids it for that; otherwise 0 */
-    int64_t load_us;            /* from start to ready; while loading, that of the last start */
-    int64_t retry_wall_us;      /* in back-off, its next start; while waiting, the expected one */
+    uint64_t job;                 /* 0: none */
+    struct placement placement;   /* owned */
+    uint32_t open;                /* open connections */
+    uint32_t failures;            /* consecutive */
+    uint32_t failed_requests;     /* in a row, while the endpoint avoids it for that; otherwise 0 */
+    uint64_t job_waiting_for_ram; /* a job that this replica's RAM keeps waiting; 0: none */
+    int64_t load_us;              /* from start to ready; while loading, that of the last start */
+    int64_t retry_wall_us;        /* in back-off, its next start; while waiting, the expected one */
     /* The rest is for the owner and operators. */
     uint32_t port;                    /* the first of its TCP ports; 0: none */
     char socket[SERVICE_PATH_SIZE];   /* "": none yet */

@@ -6,6 +6,7 @@
 #include "core/messages/markers.h"
 #include "core/messages/reason.h"
 #include "core/messages/timestamp.h"
+#include "core/sched/services/replica_ram.h"
 #include "core/service/controller/yield.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/sharing/borrowing.h"
@@ -210,6 +211,9 @@ static void view_replica(struct service *s, const struct replica *r, struct now 
     if (j->state != JOB_PREPARING) /* until then, its slice has no IDs */
         placement_copy(&j->attempt->place, &v->placement);
     v->port = run->status.port;
+    if (gpus_have_snapshot(s->daemon))
+        v->job_waiting_for_ram = sched_job_waiting_for_ram_of(
+            s->daemon->sched, gpus_current_inventory(s->daemon), j->id, now);
     text_fit(v->socket, sizeof v->socket, run->published ? socket : "");
 }
 

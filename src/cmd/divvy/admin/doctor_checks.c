@@ -1,6 +1,7 @@
 #include "cmd/divvy/admin/doctor_checks.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,6 +13,7 @@
 #include "base/strv.h"
 #include "base/subprocess.h"
 #include "client/command/cluster_view.h"
+#include "base/location/id_prefix.h"
 #include "client/command/libexec.h"
 #include "client/rpc/personal_queue.h"
 #include "config/divvyd_config.h"
@@ -164,6 +166,22 @@ static void check_kubernetes(const char *root, const char *driver_root, struct f
         strv_add(&f->unseen, node.unseen[i]);
 }
 
+static void check_replica_ram(const struct service_view *v, struct findings *found)
+{
+    for (size_t i = 0; i < v->count; i++) {
+        const struct replica_view *r = &v->replicas[i];
+        if (!r->job_waiting_for_ram)
+            continue;
+        struct finding *x = finding_add(found, "the RAM of replica %s.%u of %s keeps a job waiting",
+                                        v->name, r->number, v->user);
+        x->id = "replica-ram";
+        x->severity = SEVERITY_ADVICE;
+        finding_why(x, "A replica does not end by itself. Its owner can limit its RAM with --mem, "
+                       "and a restart frees what it has accumulated.");
+        finding_next(x, "divvy why %s%" PRIu64, id_prefix(""), r->job_waiting_for_ram);
+    }
+}
+
 /* Advice, because one user's service says nothing about the health of the host. */
 static void check_services(const struct session *s, struct findings *found)
 {
@@ -174,8 +192,10 @@ static void check_services(const struct session *s, struct findings *found)
     const json_t *list = json_object_get(response, "services");
     for (size_t i = 0; i < json_array_size(list); i++) {
         AUTO(service_view) struct service_view v = { 0 };
-        if (service_view_from_json(json_array_get(list, i), &v, NULL) < 0 ||
-            v.state != SERVICE_DOWN)
+        if (service_view_from_json(json_array_get(list, i), &v, NULL) < 0)
+            continue;
+        check_replica_ram(&v, found);
+        if (v.state != SERVICE_DOWN)
             continue;
         struct finding *x = finding_add(found, "service %s of %s is down", v.name, v.user);
         x->id = "service-down";

@@ -2,6 +2,7 @@
 #include <errno.h>
 
 #include "core/sched/internal.h"
+#include "core/sched/services/replica_ram.h"
 
 /* True if the limit keeps the replica off a GPU that could serve it. */
 static bool is_confined(const struct sched *s, const struct inventory *inv,
@@ -37,6 +38,7 @@ void explain_add_services(struct sched *s, const struct inventory *inv, const st
                           struct now now, struct sched_explanation *x)
 {
     struct fit_query *q = e->group->query;
+    replica_ram_explain(s, &x->reason);
     if (x->why != WHY_NO_ROOM && x->why != WHY_RESERVED)
         return;
     if (q->replica && is_confined(s, inv, q, now))
