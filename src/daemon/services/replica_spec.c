@@ -170,7 +170,7 @@ static bool is_next_in_line(const struct service *s, const struct replica *r)
 {
     if (is_first(s, r) && s->state.proven_version)
         return true;
-    return r && service_keeps_place_for(s, r);
+    return r && (controller_has_slept(&s->state, r) || service_keeps_place_for(s, r));
 }
 
 static struct replica_hints service_hints(const struct service *s)

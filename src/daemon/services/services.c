@@ -164,6 +164,7 @@ void service_reconcile(struct service *s)
     struct now now = clock_now();
     s->wake_boot_us = INT64_MAX;
     update_count(s, now.wall_us);
+    controller_limit_sleepers(&s->state, service_wanted(s));
     s->wake_wall_us = s->count.valid_until_wall_us;
     service_follow_owner(s, now);
     service_observe(s, now);

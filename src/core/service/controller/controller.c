@@ -79,6 +79,11 @@ static struct replica *start(struct controller_state *s, const struct service_st
     return r;
 }
 
+static uint32_t sleeper_bit(uint32_t number)
+{
+    return number <= SERVICE_REPLICAS_MAX ? 1U << number : 0;
+}
+
 static void become_ready(struct controller_state *s, struct replica *r, int64_t now_us)
 {
     if (r->state == REPLICA_DRAINING)
@@ -91,6 +96,7 @@ static void become_ready(struct controller_state *s, struct replica *r, int64_t 
             s->sleep_since_us = now_us;
     }
     if (r->state == REPLICA_LOADING && r->number != REPLICA_ENDPOINT) {
+        s->sleepers &= ~sleeper_bit(r->number);
         s->load_us = r->load_us;
         s->proven_version = r->version;
         s->trial = s->trial && r->version != s->version;
@@ -126,6 +132,15 @@ static void set_sleep(struct controller_state *s, enum service_sleep sleep, int6
     s->sleep_since_us = now_us;
     s->sleep_request += sleep == SLEEP_ASKING;
     s->yielding = false;
+}
+
+static void fall_asleep(struct controller_state *s, int64_t now_us)
+{
+    set_sleep(s, SLEEP_ASLEEP, now_us);
+    s->proven_version = s->version; /* after `undo`, its replicas may be older than the last load */
+    EACH_REPLICA (r, s)
+        if (replica_is_active(r) && r->job_id && !r->seen.no_room)
+            s->sleepers |= sleeper_bit(r->number);
 }
 
 static struct replica *apply_to(struct controller_state *s, struct replica *r,
@@ -181,11 +196,9 @@ struct replica *controller_apply(struct controller_state *s, const struct servic
     if (step->kind == STEP_ASK_SLEEP)
         set_sleep(s, SLEEP_ASKING, now_us);
     else if (step->kind == STEP_SLEEP)
-        set_sleep(s, SLEEP_ASLEEP, now_us);
+        fall_asleep(s, now_us);
     else if (step->kind == STEP_WAKE)
         set_sleep(s, SLEEP_AWAKE, now_us);
-    if (step->kind == STEP_SLEEP) /* after `undo`, its replicas may be older than the last load */
-        s->proven_version = s->version;
     if (step->cause == CAUSE_YIELD && step->kind == STEP_WAKE)
         s->yield_failed_us = now_us;
     else if (step->cause == CAUSE_YIELD)
@@ -237,6 +250,12 @@ void controller_resume(struct controller_state *s, int64_t now_us)
     EACH_REPLICA (r, s)
         if (r->state == REPLICA_BACKOFF)
             r->retry_us = now_us;
+}
+
+void controller_limit_sleepers(struct controller_state *s, uint32_t replicas)
+{
+    for (uint32_t number = replicas + 1; number <= SERVICE_REPLICAS_MAX; number++)
+        s->sleepers &= ~sleeper_bit(number);
 }
 
 void controller_retry_refused(struct controller_state *s, int64_t now_us)
@@ -302,6 +321,11 @@ const struct replica *controller_first_waiting(const struct controller_state *s)
         first = first && first->job_id < r->job_id ? first : r;
     }
     return first;
+}
+
+bool controller_has_slept(const struct controller_state *s, const struct replica *r)
+{
+    return s->sleepers & sleeper_bit(r->number);
 }
 
 bool controller_is_loading_since(const struct controller_state *s, int64_t since_us)

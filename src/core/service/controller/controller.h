@@ -109,6 +109,8 @@ void controller_undo(struct controller_state *s, bool gap);
 void controller_restart(struct controller_state *s, bool gap);
 /* Wakes the service, and ends every back-off. */
 void controller_resume(struct controller_state *s, int64_t now_us);
+/* No more than so many replicas are wanted now, so further ones will not be waking. */
+void controller_limit_sleepers(struct controller_state *s, uint32_t replicas);
 /* The cause of refused submissions may be gone: forgets them, and ends their back-off. */
 void controller_retry_refused(struct controller_state *s, int64_t now_us);
 /*
@@ -127,6 +129,8 @@ const struct replica *controller_update_blocker(const struct controller_state *s
 const struct replica *controller_only_ready(const struct controller_state *s);
 /* While no active replica has a GPU: the one whose job has been pending longest. Else NULL. */
 const struct replica *controller_first_waiting(const struct controller_state *s);
+/* True if the replica went to sleep, and has not been ready since. */
+bool controller_has_slept(const struct controller_state *s, const struct replica *r);
 /* True if a replica has been loading since that time, or longer. */
 bool controller_is_loading_since(const struct controller_state *s, int64_t since_us);
 /*

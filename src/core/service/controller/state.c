@@ -136,6 +136,7 @@ static const struct json_row state_rows[] = {
     { "sleep", STATE(sleep), JSON_REQUIRED, JSON_NAMES(sleep_names) },
     { "sleep_since_us", STATE(sleep_since_us), JSON_TIME },
     { "sleep_request", STATE(sleep_request), .max = COUNTER_MAX },
+    { "sleepers", STATE(sleepers) },
     { "yielding", STATE(yielding) },
     { "yield_failed_us", STATE(yield_failed_us), JSON_TIME },
     { NULL },
@@ -153,5 +154,7 @@ int controller_state_from_json(json_t *json, struct controller_state *ret, struc
     int r = json_table_read(state_rows, json, "service state", FIELDS_LENIENT, ret, e);
     if (!json_object_get(json, "proven_version") && ret->load_us) /* from an earlier release */
         ret->proven_version = ret->version;
+    if (!json_object_get(json, "sleepers") && ret->sleep == SLEEP_ASLEEP) /* likewise */
+        ret->sleepers = UINT32_MAX;
     return r;
 }

@@ -139,6 +139,7 @@ struct controller_state {
     enum service_sleep sleep;
     int64_t sleep_since_us;  /* of this sleep state, or of a replica's last becoming ready */
     uint64_t sleep_request;  /* increases with each SLEEP_ASKING */
+    uint32_t sleepers;       /* bit N: replica N went to sleep, and has not been ready since */
     bool yielding;           /* this sleep is for another service (yield.h) */
     int64_t yield_failed_us; /* when it last gave that up, because requests stayed open; 0: never */
 
