@@ -43,7 +43,7 @@ struct replica_runtime {
 struct service_place {
     uint32_t number;
     struct placement placement; /* owned */
-    bool promised;              /* another model of the owner is leaving it to this one */
+    bool promised;              /* its predecessor, or another model, is leaving it to this one */
     int64_t unready_us;         /* since when its replica has not been ready; 0: it is */
 
     /* Not stored. */
@@ -250,6 +250,8 @@ void service_check_outlook(struct service *s, struct now now);
 void service_follow_outlook(struct service *s, struct now now);
 /* Sets seen.irreplaceable for the replicas whose successors are pending. */
 void service_check_successors(struct service *s);
+/* Before `r` drains for a pending successor that needs more than its place: keeps that room. */
+void service_keep_room_for_successor(struct service *s, const struct replica *r);
 
 /* ---- yielding.c ---- */
 

@@ -148,18 +148,38 @@ void service_follow_outlook(struct service *s, struct now now)
     o->due_us = now.boot_us + (pause_us > RECHECK_MIN_US ? pause_us : RECHECK_MIN_US);
 }
 
-/* A successor with another request may need more than this place, and then has to queue anyway. */
-static bool is_irreplaceable(struct service *s, const struct job *old, const struct job *successor)
+/* The old replica's place is kept for its successor. Any other room may be reserved for a job. */
+static enum room room_for_successor(struct service *s, const struct job *old,
+                                    const struct job *successor, struct placement *ret_place)
 {
     struct replica_hints hints = replica_hints_for(s, NULL);
-    struct room_query q = {
-        .hints = &hints, .gone = &old->id, .gone_count = 1, .ignore_queue = true
-    };
-    if (successor->state != JOB_PENDING || !request_same(&old->request, &successor->request))
+    struct room_query q = { .hints = &hints,
+                            .gone = &old->id,
+                            .gone_count = 1,
+                            .ignore_queue = request_same(&old->request, &successor->request),
+                            .ret_place = ret_place };
+    return replica_forecast_room(s->daemon, &successor->facts, successor->id, q);
+}
+
+static bool is_irreplaceable(struct service *s, const struct job *old, const struct job *successor)
+{
+    if (successor->state != JOB_PENDING)
         return false;
     return jobs_pause_reason(s->daemon) ||
-           (replica_forecast_room(s->daemon, &successor->facts, successor->id, q) != ROOM_NOW &&
-            !delays_layout(s));
+           (room_for_successor(s, old, successor, NULL) != ROOM_NOW && !delays_layout(s));
+}
+
+void service_keep_room_for_successor(struct service *s, const struct replica *r)
+{
+    AUTO(placement) struct placement place = { .items = NULL };
+    const struct replica *next = replica_partner(&s->state, r);
+    const struct job *old = replica_live_job(s, r),
+                     *successor = next ? replica_live_job(s, next) : NULL;
+    if (!old || !successor || successor->state != JOB_PENDING)
+        return;
+    (void)room_for_successor(s, old, successor, &place); /* else it is empty */
+    if (place.count)
+        service_promise_place(s, r->number, &place);
 }
 
 void service_check_successors(struct service *s)

@@ -284,6 +284,10 @@ void service_perform(struct service *s, struct service_step *step, struct now no
     case STEP_READY:
         s->counted_wall_us = 0; /* it depends on the loading time */
         break;
+    case STEP_DRAIN:
+        if (step->cause == CAUSE_UPDATE && !r->successor)
+            service_keep_room_for_successor(s, r);
+        break;
     case STEP_STOP:
         stop(s, r, step->cause);
         break;
