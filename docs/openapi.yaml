@@ -2106,7 +2106,8 @@ components:
               replicas: {type: integer, minimum: 0, maximum: 12}
         ready: {$ref: "#/components/schemas/ServiceCheck"}
         alive: {$ref: "#/components/schemas/ServiceCheck"}
-        drain_us: {type: integer, minimum: 0, default: 120000000, description: The time for open requests before SIGTERM}
+        drain_us: {type: integer, minimum: 0, default: 120000000, description: "The time for open requests before SIGTERM. With the default, a replica whose successor does not need its place gets an hour"}
+        default_drain_stated: {type: boolean, default: false, description: The default of `drain_us` applies to such a replica too}
         spread: {type: boolean, default: true, description: Put the replicas on different GPUs where that is possible}
         listen:
           type: object

@@ -80,6 +80,13 @@ static int set_time(const struct assignment *a, struct err *e)
     return r;
 }
 
+static int set_drain(const struct assignment *a, struct err *e)
+{
+    int r = set_time_or_zero(a, e);
+    a->d->spec.default_drain_stated = a->d->spec.drain_us == SERVICE_DRAIN_US;
+    return r;
+}
+
 static int set_check(const struct assignment *a, struct err *e)
 {
     struct service_check *c = a->place;
@@ -241,8 +248,10 @@ static const struct setting settings[] = {
       1 },
     { "affinity", NULL, set_flag, AT(affinity),
       "with --listen: send a client's requests to the same replica", 1 },
-    { "drain", "TIME", set_time_or_zero, AT(drain_us),
-      "time for open requests before a replica is stopped (default: 2m)", 1 },
+    { "drain", "TIME", set_drain, AT(drain_us),
+      "time for open requests before a replica is stopped (default: 2m, or 1h if its successor "
+      "is already running)",
+      1 },
     { "spread", "HOW", set_spread, AT(spread),
       "gpus (default) puts replicas on different GPUs where possible; none does not try", 1 },
     { "preset", "NAME", set_preset, 0,

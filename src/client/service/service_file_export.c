@@ -189,7 +189,7 @@ void service_file_add_text(struct text *t, const struct service_spec *s)
     add_check(t, "alive", &s->alive, &defaults.alive);
     add_text(t, "probe", s->probe[0] ? s->probe : NULL);
     add_text(t, "after_start", s->after_start);
-    add_time(t, "drain", s->drain_us, defaults.drain_us);
+    add_time(t, "drain", s->drain_us, s->default_drain_stated ? -1 : defaults.drain_us);
     add_text(t, "spread", s->spread ? NULL : "none");
     add_text(t, "log", s->log);
 }

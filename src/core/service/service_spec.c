@@ -18,7 +18,7 @@ void service_spec_init(struct service_spec *s)
                    .fails = 3,
                    .within_us = 30 * CLOCK_MINUTE },
         .alive = { .every_us = 30 * CLOCK_SECOND, .timeout_us = CLOCK_MINUTE, .fails = 5 },
-        .drain_us = 2 * CLOCK_MINUTE,
+        .drain_us = SERVICE_DRAIN_US,
         .spread = true,
         .listen_address = "127.0.0.1",
     };

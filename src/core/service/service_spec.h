@@ -29,6 +29,7 @@
 #define SERVICE_MODEL_MAX 128  /* bytes */
 #define SERVICE_PROBE_MAX 511  /* bytes */
 #define SERVICE_FAILS_MAX 1000
+#define SERVICE_DRAIN_US (2 * CLOCK_MINUTE) /* the default */
 #define SERVICE_INTERVAL_MIN_US (CLOCK_SECOND / 100)
 #define SERVICE_INTERVAL_MAX_US (30 * CLOCK_DAY)
 
@@ -59,8 +60,9 @@ struct service_spec {
      */
     struct job_spec job;
     struct service_check ready, alive;
-    int64_t drain_us; /* the time that open requests get before SIGTERM */
-    bool spread;      /* prefer a different GPU for each replica */
+    int64_t drain_us;          /* the time that open requests get before SIGTERM */
+    bool default_drain_stated; /* the owner wrote the default; any other time is stated anyway */
+    bool spread;               /* prefer a different GPU for each replica */
     char listen_address[SERVICE_ADDRESS_MAX + 1]; /* numeric, without brackets */
     uint32_t listen_port;                         /* of the built-in endpoint; 0: no endpoint */
     int64_t sleep_after_us;                       /* 0: never; needs the endpoint */

@@ -100,6 +100,7 @@ static const struct json_row spec_rows[] = {
     { "keys", SPEC(keys), JSON_OMITTED, .max = 4096, JSON_IF(struct service_spec, keys) },
     { "probe", SPEC(probe), JSON_OMITTED },
     { "affinity", SPEC(affinity), JSON_OMITTED },
+    { "default_drain_stated", SPEC(default_drain_stated), JSON_OMITTED },
     { NULL },
 };
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/macros.h"
 #include "core/messages/reason.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/jobs/stop.h"
@@ -142,8 +143,9 @@ static void stop(struct service *s, const struct replica *r, enum replica_cause 
 {
     AUTO(text) struct text note = TEXT_INIT;
     if (r->state == REPLICA_DRAINING && r->seen.open && r->seen.job == REPLICA_JOB_RUNNING) {
+        bool had_longest = clock_now().boot_us - r->since_us >= LAST_REQUEST_US;
         text_add(&note, "the drain time of ");
-        text_add_limit(&note, s->spec.drain_us);
+        text_add_limit(&note, MAX_OF(s->spec.drain_us, had_longest ? LAST_REQUEST_US : 0));
         text_addf(&note, " is over; terminating it with %u open request%s", r->seen.open,
                   r->seen.open == 1 ? "" : "s");
         log_line(LOG_WARN, "service %s: replica %u: %s", s->spec.name, r->number, note.buf);

@@ -61,6 +61,7 @@ struct service_goal service_goal(const struct service *s)
         .sleep_after_us = spec->sleep_after_us,
         .load_limit_us = spec->ready.within_us,
         .drain_us = spec->drain_us,
+        .drain_stated = spec->default_drain_stated || spec->drain_us != SERVICE_DRAIN_US,
         .ready_failures = spec->ready.fails,
         .alive_failures = spec->alive.fails,
         .alive_period_us = spec->alive.every_us + spec->alive.timeout_us,

@@ -38,9 +38,10 @@
 #define STALLED_US (5 * CLOCK_MINUTE)        /* requests open and the GPU idle for so long: hung */
 #define ROOM_WAIT_US (CLOCK_SECOND / 2)      /* a successor is pending for so long: no room */
 #define DRAIN_MIN_US (CLOCK_SECOND / 10)     /* for a connect() that has already followed a link */
-#define SLEEP_ANSWER_US (10 * CLOCK_SECOND)  /* no answer from the endpoint: stay awake */
-#define YIELD_PAUSE_US CLOCK_MINUTE          /* asleep for another service to start, at most */
-#define YIELD_RETRY_US (10 * CLOCK_MINUTE)   /* after requests have outlasted the drain time */
+#define LAST_REQUEST_US CLOCK_HOUR          /* a WebSocket must not keep another's place for ever */
+#define SLEEP_ANSWER_US (10 * CLOCK_SECOND) /* no answer from the endpoint: stay awake */
+#define YIELD_PAUSE_US CLOCK_MINUTE         /* asleep for another service to start, at most */
+#define YIELD_RETRY_US (10 * CLOCK_MINUTE)  /* after requests have outlasted the drain time */
 
 /* What the spec and the owner's commands ask for now. */
 struct service_goal {
@@ -50,6 +51,7 @@ struct service_goal {
     int64_t sleep_after_us; /* 0: never */
     int64_t load_limit_us;
     int64_t drain_us;
+    bool drain_stated; /* so it also limits a replica whose successor does not need its place */
     uint32_t ready_failures; /* in a row, before a replica is unready */
     uint32_t alive_failures; /* in a row, before it may be hung; 0: there is no liveness check */
     int64_t alive_period_us; /* the longest time that one liveness check and its pause take */

@@ -4,7 +4,6 @@
 #define TRIAL_US (3 * CLOCK_MINUTE)
 #define SILENT_TRIED_US (12 * CLOCK_MINUTE) /* the openai client gives up after 10 */
 #define SILENT_US CLOCK_HOUR
-#define LAST_REQUEST_US CLOCK_HOUR /* a WebSocket must not keep another's place for ever */
 
 static bool is_slow(const struct replica *r)
 {
@@ -114,6 +113,14 @@ static bool moves_at_leisure(const struct controller_state *s, const struct repl
     return r->cause == CAUSE_MOVE && !r->seen.move && r->version == s->version;
 }
 
+static bool is_replaced_at_leisure(const struct decision *d, const struct replica *r)
+{
+    const struct replica *successor = replica_partner(d->state, r);
+    if (d->goal->drain_stated || (r->cause != CAUSE_UPDATE && r->cause != CAUSE_MOVE))
+        return false;
+    return successor && !successor->seen.no_room;
+}
+
 /* Making room for others is no reason to cut a request off: a replica that yields serves again. */
 static bool decide_overdue(struct decision *d, struct replica *r)
 {
@@ -122,7 +129,8 @@ static bool decide_overdue(struct decision *d, struct replica *r)
     bool yields = r->cause == CAUSE_YIELD && d->state->sleep != SLEEP_ASLEEP;
     if (yields && !replica_partner(d->state, r))
         return decide(d, STEP_READY, r, CAUSE_NONE);
-    bool may_wait = yields || r->seen.beyond_limit || moves_at_leisure(d->state, r);
+    bool may_wait = yields || r->seen.beyond_limit || moves_at_leisure(d->state, r) ||
+                    is_replaced_at_leisure(d, r);
     if (may_wait && !decision_due(d, r->since_us + LAST_REQUEST_US))
         return false;
     return decide(d, STEP_STOP, r, r->cause);
