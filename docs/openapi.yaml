@@ -3616,7 +3616,7 @@ components:
         quarantine: {type: string, nullable: true, description: The reason why the GPU accepts no jobs}
         created: {type: array, items: {$ref: "#/components/schemas/EventSlice"}}
         removed: {type: array, items: {$ref: "#/components/schemas/EventSlice"}}
-        change: {type: string, description: "For a lease, `granted`, `lost` (its slice disappeared and is being re-created) or `ended`. For an unmanaged process, `seen`, `warned`, `ended` (it was sent SIGTERM) or `gone`. For a service, `created`, `applied`, `undone`, `restarted`, `scaled`, `stopped`, `removed`, `sleeping`, `awake`, or the new state of a replica"}
+        change: {type: string, description: "For a lease, `granted`, `lost` (its slice disappeared and is being re-created) or `ended`. For an unmanaged process, `seen`, `warned`, `ended` (it was sent SIGTERM) or `gone`. For a service, `created`, `applied`, `undone`, `restarted`, `scaled`, `stopped`, `removed`, `sleeping`, `awake`, `update-stopped`, `update-resumed`, or the new state of a replica"}
         lease: {$ref: "#/components/schemas/Lease"}
         outcome: {type: string, description: As in Layout}
         parts: {type: array, items: {type: string}, description: The addresses of the affected GPU or slices}

@@ -21,6 +21,18 @@ class Clock:
         with open(self.file, "r+b" if self.file.exists() else "wb") as file:
             file.write(struct.pack("q", self.moved))
 
+    def include_endpoints(self, box: harness.Box) -> None:
+        """Moves the clock of services' endpoints too, which inherit no environment."""
+        env, libexec = box.divvy.daemon_env, box.folder / "libexec"
+        libexec.mkdir()
+        for program in harness.PROGRAMS.iterdir():
+            if program.name != "divvy-endpoint":
+                (libexec / program.name).symlink_to(program)
+        command = ["env", "ASAN_OPTIONS=verify_asan_link_order=0", *(f"{name}={value}" for name, value in env.items()),
+                   str(harness.PROGRAMS / "divvy-endpoint")]
+        harness.write_program(libexec / "divvy-endpoint", f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
+        env["DIVVY_LIBEXEC"] = str(libexec)
+
     def now(self) -> float:
         return self.moved + time.clock_gettime(time.CLOCK_BOOTTIME)
 

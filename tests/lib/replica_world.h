@@ -24,6 +24,7 @@
 #define WORLD_GPUS 4
 #define WORLD_JOBS 64
 #define WORLD_TICK_US (CLOCK_SECOND / 2)
+#define SETTLE_US CLOCK_MINUTE
 
 struct world_job {
     uint64_t id; /* 0: the entry is free */
@@ -226,6 +227,32 @@ static inline void world_reload(struct world *w)
     assert_true(json_equal(stored, again));
     controller_recover(&w->state, false, w->now_us);
     w->state.seen = endpoint;
+}
+
+static inline struct world ready_world(uint32_t gpus, uint32_t slices, uint32_t replicas)
+{
+    struct world w = world_new(gpus, slices, replicas);
+    world_run(&w, SETTLE_US);
+    w.fewest_ready = world_count(&w, REPLICA_READY);
+    return w;
+}
+
+static inline uint32_t ready_with_version(const struct world *w, uint32_t version)
+{
+    uint32_t count = 0;
+    for (const struct replica *r = w->state.replicas; r < w->state.replicas + w->state.count; r++)
+        count += r->number && r->state == REPLICA_READY && r->version == version;
+    return count;
+}
+
+/* Kills the replica's server. Returns the back-off. */
+static inline int64_t crash(struct world *w, uint32_t number)
+{
+    world_job(w, number)->seen.job = REPLICA_JOB_ENDED;
+    world_job(w, number)->placed = false;
+    (void)world_decide(w);
+    const struct replica *r = world_replica(w, number);
+    return r->state == REPLICA_BACKOFF ? r->retry_us - w->now_us : 0;
 }
 
 #endif

@@ -46,6 +46,8 @@ static void check_update(const struct world *w, const struct replica *r)
     if (r->state != REPLICA_READY || r->successor)
         return;
     EXPECT(successor);
+    const struct replica *blocker = controller_update_blocker(&w->state);
+    EXPECT(!blocker || !blocker->rejected || r->version == successor->version);
     if (successor->state == REPLICA_READY)
         return;
     EXPECT(successor->seen.no_room && !successor->failures && !r->seen.irreplaceable);
@@ -71,7 +73,8 @@ static void check_step(struct world *w, const struct service_step *step)
     if (step->kind == STEP_DRAIN && step->cause == CAUSE_UPDATE)
         check_update(w, r);
     if (step->kind == STEP_FAIL && r->seen.job == REPLICA_JOB_RUNNING && replica_has_loaded(r))
-        EXPECT(r->seen.activity != GPU_ACTIVITY_BUSY);
+        EXPECT(r->seen.activity != GPU_ACTIVITY_BUSY ||
+               (step->cause == CAUSE_FAILING && !r->seen.open));
     if (step->kind == STEP_UNREADY && r->seen.slow)
         EXPECT(world_count(w, REPLICA_READY) > 1);
     if (step->kind == STEP_SLEEP)
@@ -152,7 +155,7 @@ static void disturb_job(struct world *w, struct dice *d)
     struct replica_observation *seen = &j->seen;
     if (!j->id || seen->job != REPLICA_JOB_RUNNING)
         return;
-    switch (roll(d, j->loaded && j->number ? 5 : 1)) {
+    switch (roll(d, j->loaded && j->number ? 7 : 1)) {
     case 0:
         seen->job = REPLICA_JOB_ENDING;
         seen->blameless = !roll(d, 4);
@@ -167,6 +170,14 @@ static void disturb_job(struct world *w, struct dice *d)
         seen->activity = (enum gpu_activity)roll(d, 3);
         seen->activity_from_us = seen->alive_failing_us = w->now_us - CLOCK_MINUTE;
         seen->activity_until_us = w->now_us;
+        break;
+    case 3:
+        seen->failing_us = seen->failed_us = w->now_us;
+        seen->probe_failures = dice_bool(d) ? 0 : roll(d, 4);
+        break;
+    case 4:
+        seen->served_us = w->now_us;
+        seen->failing_us = seen->probe_failures = 0;
         break;
     default:
         seen->open = roll(d, 2);
@@ -245,7 +256,9 @@ static void calm(struct world *w)
 
 static void settle(struct world *w, struct dice *d)
 {
-    for (int i = 0; i < 3; i++) {
+    for (int i = 0; i < 4; i++) {
+        for (struct world_job *j = w->jobs; j < w->jobs + WORLD_JOBS; j++)
+            j->seen.served_us = j->loaded ? w->now_us : 0;
         w->now_us += BACKOFF_MAX_US;
         run_checked(w, d, 80);
     }

@@ -34,7 +34,7 @@ unit_tests = [
   ['core/sched/order', [sched_dep, messages_dep], ['next_job']],
   ['core/sched/spare', [sched_dep, messages_dep], ['last_gpu']],
   ['core/sched/extension', [sched_dep, messages_dep], ['default_time', 'time_extension']],
-  ['core/service', service_dep, ['controller', 'yield']],
+  ['core/service', service_dep, ['controller', 'new_replicas', 'yield']],
   ['core/service', service_dep, ['service_view']],
   ['core/vgpu', [vgpu_plan_dep, proto_dep], ['vgpu_plan']],
   ['core/sharing', sharing_dep, ['borrowing', 'mps_crash_limit', 'timeslice_length',

@@ -90,7 +90,7 @@ void service_add_obstacle(struct text *t, const struct service_view *v, enum wor
         add_reason(t, ": ", r->reason, w);
         return;
     }
-    if (v->state == SERVICE_DOWN) /* it is asleep, or its requests fail */
+    if (v->state == SERVICE_DOWN || v->update_stalled) /* it is asleep, or requests fail */
         add_reason(t, "", v->reason, w);
 }
 

@@ -1,6 +1,7 @@
 service = static_library('service',
   'controller/controller.c',
   'controller/lifecycle.c',
+  'controller/new_replicas.c',
   'controller/replica_count.c',
   'controller/rollout.c',
   'controller/sleep.c',

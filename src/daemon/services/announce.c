@@ -59,6 +59,7 @@ const char *replica_cause_text(enum replica_cause cause)
         [CAUSE_HUNG] = "it is hung, and fails its liveness check",
         [CAUSE_STALLED] = "it is hung, with open requests and an idle GPU",
         [CAUSE_REFUSED] = "its job was refused",
+        [CAUSE_FAILING] = "it fails requests, including the probe",
     };
     return texts[cause];
 }
@@ -118,10 +119,21 @@ static void announce_replica(const struct service *s, const struct replica *r, s
              "service %s %s", name, logged.buf);
 }
 
+static void announce_verdict(const struct service *s, const struct replica *r)
+{
+    auto_free char *message =
+        text_fmt(r->rejected ? "the update has stopped at %s.%u: " REJECTED_TEXT
+                             : "%s.%u has served a request, and no longer stops the update",
+                 s->spec.name, r->number);
+    service_announce(s, r->rejected ? "update-stopped" : "update-resumed", message);
+}
+
 void service_announce_step(const struct service *s, const struct service_step *step,
                            const struct replica *r, struct now now)
 {
-    if (r)
+    if (step->kind == STEP_REJECT || step->kind == STEP_ACCEPT)
+        announce_verdict(s, r);
+    else if (r)
         announce_replica(s, r, now);
     else if (step->kind == STEP_SLEEP && step->cause == CAUSE_YIELD)
         service_announce(s, "sleeping", "it yields to another service, and scales to zero");

@@ -6,6 +6,7 @@
 
 #include "base/killpoint.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "daemon/attempts/attempts.h"
 
 /* ---- links ---- */
@@ -136,13 +137,35 @@ static int open_dir(const struct service *s, int *ret_dir, struct err *e)
     return *ret_dir < 0 ? err_sys(e, "cannot open %s", s->dir) : 0;
 }
 
+static bool any_word_has(char *const *words, const char *part)
+{
+    for (; words && *words; words++)
+        if (strstr(*words, part))
+            return true;
+    return false;
+}
+
+/* llama.cpp then answers each completion with 500, so its preset's probe would condemn it. */
+static bool serves_only_embeddings(const struct service_spec *spec)
+{
+    static const char *const signs[] = { "--embed", "--embd", "--rerank",
+                                         "LLAMA_ARG_EMBEDDINGS=", "LLAMA_ARG_RERANKING=" };
+    for (size_t i = 0; i < ARRAY_LEN(signs); i++)
+        if (any_word_has(spec->job.argv, signs[i]) || any_word_has(spec->job.env, signs[i]))
+            return true;
+    return false;
+}
+
 /* A probe for a client's model can reload that or empty its cache, so it only precedes a restart. */
 const char *service_probe(const struct service *s)
 {
+    if (text_starts(s->spec.probe, "/v1/completions ") && serves_only_embeddings(&s->spec))
+        return "/v1/embeddings {\"input\": \"Hi\"}";
     bool due = !strstr(s->spec.probe, "{model}");
     for (size_t i = 0; !due && i < s->state.count; i++) {
-        int64_t silent_us = s->state.replicas[i].seen.silent_us;
-        due = silent_us && clock_now().boot_us - silent_us >= 3 * CLOCK_MINUTE;
+        const struct replica_observation *seen = &s->state.replicas[i].seen;
+        due = seen->failing_us ||
+              (seen->silent_us && clock_now().boot_us - seen->silent_us >= 3 * CLOCK_MINUTE);
     }
     return due ? s->spec.probe : "";
 }

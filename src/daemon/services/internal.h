@@ -16,6 +16,7 @@
 #include "host/servicedir/servicedir.h"
 
 #define AVOID_GPU_FAILURES 2u /* of a replica in a row, before another GPU is tried */
+#define REJECTED_TEXT "it fails requests, and the old replicas do not"
 
 /* What this divvyd has seen and done for one job of a service. Not stored. */
 struct replica_runtime {

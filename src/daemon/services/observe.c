@@ -73,6 +73,22 @@ static void note_silence(const struct endpoint_status *old, const struct endpoin
     }
 }
 
+static bool has_risen(const struct endpoint_flows *old, const struct endpoint_flows *now,
+                      uint64_t serial)
+{
+    return endpoint_flows_count(now, serial) > endpoint_flows_count(old, serial);
+}
+
+/* The first status after a restart of divvyd has totals of unknown age. */
+static void note_outcomes(const struct endpoint_status *old, const struct endpoint_status *status,
+                          struct replica *r, int64_t now_us)
+{
+    if (old->listening && has_risen(old->served, status->served, r->serial))
+        r->seen.served_us = now_us;
+    if (old->listening && has_risen(old->failed, status->failed, r->serial))
+        r->seen.failed_us = now_us;
+}
+
 static void read_endpoint(struct service *s, struct replica_runtime *run, int64_t now_us)
 {
     struct endpoint_observation *seen = &s->state.seen;
@@ -99,8 +115,10 @@ static void read_endpoint(struct service *s, struct replica_runtime *run, int64_
         s->failed_us = now_us;
         s->files_stale = true;
     }
-    for (size_t i = 0; i < s->state.count; i++)
+    for (size_t i = 0; i < s->state.count; i++) {
         note_silence(&s->reported, &status, &s->state.replicas[i], now_us);
+        note_outcomes(&s->reported, &status, &s->state.replicas[i], now_us);
+    }
     s->reported = status;
     for (size_t i = 0; i < s->runtime_count; i++)
         if (endpoint_flows_count(status.used, s->runtimes[i]->serial))
@@ -252,13 +270,29 @@ static void observe_requests(const struct service *s, struct replica *r, int64_t
         r->seen.open_since_us = now_us;
 }
 
+/* An endpoint of an earlier release has no totals, without which old replicas cannot be compared. */
+static void observe_failures(const struct service *s, struct replica *r, int64_t now_us)
+{
+    const struct replica *endpoint = controller_state_endpoint(&s->state);
+    const struct endpoint_status *status = &s->reported;
+    bool is_current = endpoint && endpoint->state == REPLICA_READY && !s->endpoint_silent;
+    bool failing = is_current && endpoint_flows_count(status->failing, r->serial) &&
+                   endpoint_flows_count(status->failed, r->serial);
+    if (!failing || !r->seen.failing_us)
+        r->seen.failing_us = failing ? now_us : 0;
+    r->seen.probe_failures =
+        failing ? (uint32_t)endpoint_flows_count(status->probe_failures, r->serial) : 0;
+}
+
 void service_observe(struct service *s, struct now now)
 {
     for (size_t i = 0; i < s->state.count; i++)
         if (s->state.replicas[i].job_id)
             observe_replica(s, &s->state.replicas[i], now);
-    for (size_t i = 0; i < s->state.count; i++)
+    for (size_t i = 0; i < s->state.count; i++) {
         observe_requests(s, &s->state.replicas[i], now.boot_us);
+        observe_failures(s, &s->state.replicas[i], now.boot_us);
+    }
 }
 
 /* ---- GPUs ---- */

@@ -175,6 +175,8 @@ static void describe_failure(struct service *s, const struct replica *r, enum re
         text_add(t, "hung: its GPU was idle for ");
         text_add_limit(t, STALLED_US);
         text_add(t, " while requests were open");
+    } else if (cause == CAUSE_FAILING) {
+        text_add(t, "it failed its clients' requests, and the endpoint's probe too");
     } else if (run->missing && r->seen.job == REPLICA_JOB_RUNNING) {
         text_addf(t, "its files in %s were removed", s->dir);
     }

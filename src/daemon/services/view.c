@@ -292,7 +292,7 @@ static void explain_service(struct service *s, const struct service_view *v, str
         return;
     if (blocker) {
         text_addf(t, "the update has stopped at %s.%u: %s", v->name, blocker->number,
-                  blocker->note);
+                  replica_has_loaded(blocker) ? REJECTED_TEXT : blocker->note);
     } else if (v->endpoint.port && !v->endpoint.listening && v->endpoint.reason[0] &&
                controller_state_endpoint(&s->state)->failures) {
         text_addf(t, "the endpoint is not listening: %s", v->endpoint.reason);

@@ -65,6 +65,7 @@ static struct replica *start(struct controller_state *s, const struct service_st
                                .successor = step->successor,
                                .replacement = step->successor };
     }
+    r->rejected = r->rejected && r->version == step->version;
     r->version = step->version;
     r->serial = ++s->last_serial;
     r->job_id = step->job_id;
@@ -84,6 +85,30 @@ static uint32_t sleeper_bit(uint32_t number)
     return number <= SERVICE_REPLICAS_MAX ? 1U << number : 0;
 }
 
+static const struct replica *find_rejected(const struct controller_state *s)
+{
+    EACH_REPLICA (r, s)
+        if (replica_is_active(r) && r->version == s->version && r->rejected)
+            return r;
+    return NULL;
+}
+
+/* The version is on trial again, so replicas that restart get the one that works. */
+static void reject(struct controller_state *s, struct replica *r)
+{
+    r->rejected = true;
+    EACH_REPLICA (old, s)
+        if (replica_is_active(old) && old->version != s->version &&
+            old->version == s->previous_version)
+            s->trial = true;
+}
+
+static void end_trial(struct controller_state *s, const struct replica *works)
+{
+    if (works->version == s->version && !find_rejected(s))
+        s->trial = false;
+}
+
 static void become_ready(struct controller_state *s, struct replica *r, int64_t now_us)
 {
     if (r->state == REPLICA_DRAINING)
@@ -99,7 +124,7 @@ static void become_ready(struct controller_state *s, struct replica *r, int64_t 
         s->sleepers &= ~sleeper_bit(r->number);
         s->load_us = r->load_us;
         s->proven_version = r->version;
-        s->trial = s->trial && r->version != s->version;
+        end_trial(s, r);
     }
     enter(r, REPLICA_READY, now_us);
 }
@@ -157,6 +182,13 @@ static struct replica *apply_to(struct controller_state *s, struct replica *r,
         break;
     case STEP_UNREADY:
         enter(r, REPLICA_UNREADY, now_us);
+        break;
+    case STEP_REJECT:
+        reject(s, r);
+        break;
+    case STEP_ACCEPT:
+        r->rejected = false;
+        end_trial(s, r);
         break;
     case STEP_DRAIN:
         leave(s, r);
@@ -299,7 +331,7 @@ const struct replica *controller_update_blocker(const struct controller_state *s
         if (replica_is_active(r) && r->version == s->version && r->failures &&
             !replica_has_loaded(r) && controller_is_updating(s))
             return r;
-    return NULL;
+    return controller_is_updating(s) ? find_rejected(s) : NULL;
 }
 
 const struct replica *controller_only_ready(const struct controller_state *s)

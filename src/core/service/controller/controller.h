@@ -68,6 +68,8 @@ enum service_step_kind {
     STEP_LOADING, /* its job runs */
     STEP_READY,
     STEP_UNREADY,
+    STEP_REJECT, /* the update stops at this replica, which keeps running */
+    STEP_ACCEPT, /* it continues */
     STEP_DRAIN,
     STEP_STOP,     /* cancel its job; it is not started again */
     STEP_FAIL,     /* cancel its job if that still runs; it is started again */
@@ -125,7 +127,7 @@ void controller_recover(struct controller_state *s, bool rebooted, int64_t now_u
 
 /* True while an active replica has another version than the service. */
 bool controller_is_updating(const struct controller_state *s);
-/* The failing replica at which an update has halted, or NULL. */
+/* The replica at which an update has halted, because it fails to start or is rejected; or NULL. */
 const struct replica *controller_update_blocker(const struct controller_state *s);
 /* The service's only ready replica, if it has exactly one; otherwise NULL. */
 const struct replica *controller_only_ready(const struct controller_state *s);

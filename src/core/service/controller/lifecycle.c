@@ -4,6 +4,7 @@
 #define TRIAL_US (3 * CLOCK_MINUTE)
 #define SILENT_TRIED_US (12 * CLOCK_MINUTE) /* the openai client gives up after 10 */
 #define SILENT_US CLOCK_HOUR
+#define PROBE_FAILURES_MAX 3u
 
 static bool is_slow(const struct replica *r)
 {
@@ -81,10 +82,21 @@ static bool another_is_not_ready(struct decision *d, const struct replica *r)
     return false;
 }
 
+/* The probe tells a broken server from a client's bad requests. It may still finish others. */
+static bool is_broken(const struct replica_observation *o)
+{
+    bool works = o->open && o->activity == GPU_ACTIVITY_BUSY;
+    return o->probe_failures >= PROBE_FAILURES_MAX && !works;
+}
+
 static bool decide_loaded(struct decision *d, struct replica *r)
 {
     if (r->number == REPLICA_ENDPOINT)
         return false;
+    if (r->state == REPLICA_READY && decide_verdict(d, r))
+        return true;
+    if (is_broken(&r->seen))
+        return decide(d, STEP_FAIL, r, CAUSE_FAILING);
     if (is_hung(d->goal, &r->seen))
         return decide(d, STEP_FAIL, r, CAUSE_HUNG);
     if (is_stalled(d, &r->seen) && !another_is_not_ready(d, r))

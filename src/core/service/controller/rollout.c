@@ -52,6 +52,8 @@ static bool retire(struct decision *d, struct replica *r, enum replica_cause cau
 /* The lowest goes first: what does not serve, then what leaves anyway, then one on the fullest GPU. */
 static int worth(const struct controller_state *s, const struct replica *r)
 {
+    if (r->rejected)
+        return 0;
     if (r->state != REPLICA_READY)
         return r->state == REPLICA_UNREADY ? 2 : r->state == REPLICA_LOADING ? 1 : 0;
     if (r->seen.move || r->version != s->version)
@@ -138,12 +140,23 @@ static bool may_make_room(const struct controller_state *s, const struct replica
            (s->gap || controller_only_ready(s) != old);
 }
 
+/* Unless either has to leave its GPU. */
+static bool keeps_old_version(struct decision *d, const struct replica *old,
+                              const struct replica *successor)
+{
+    if (old->version == successor->version || old->seen.move == MOVE_SOON || successor->seen.move)
+        return false;
+    return update_awaits_requests(d);
+}
+
 static bool decide_pair(struct decision *d, struct replica *old, struct replica *successor)
 {
     const struct controller_state *s = d->state;
     enum replica_cause cause = old->seen.move ? CAUSE_MOVE : CAUSE_UPDATE;
     if (successor->version != version_for(s, old->number))
         return retire(d, successor, CAUSE_UPDATE);
+    if (keeps_old_version(d, old, successor))
+        return false;
     if (successor->state == REPLICA_READY)
         return retire(d, old, cause);
     if (successor->seen.move || (!old->seen.move && old->version == successor->version))
@@ -174,9 +187,10 @@ static bool decide_update(struct decision *d)
     struct replica *next = NULL;
     EACH_REPLICA (r, s)
         if (replica_is_active(r) && replica_has_loaded(r) && is_outdated(s, r) &&
-            !replica_partner(s, r) && (!next || r->state == REPLICA_UNREADY))
+            !replica_partner(s, r) && (!next || r->state == REPLICA_UNREADY || r->rejected))
             next = r;
-    return next && !is_changing(s, NULL) && start(d, next->number, NULL, CAUSE_UPDATE);
+    return next && !is_changing(s, NULL) && !update_awaits_requests(d) &&
+           start(d, next->number, NULL, CAUSE_UPDATE);
 }
 
 /* ---- the endpoint ---- */

@@ -86,7 +86,7 @@ static const char *const cause_names[CAUSE_COUNT] = {
     [CAUSE_SLEEP] = "sleep",     [CAUSE_YIELD] = "yield",
     [CAUSE_EXITED] = "exited",   [CAUSE_LOAD_TIMEOUT] = "load-timeout",
     [CAUSE_HUNG] = "hung",       [CAUSE_STALLED] = "stalled",
-    [CAUSE_REFUSED] = "refused",
+    [CAUSE_REFUSED] = "refused", [CAUSE_FAILING] = "failing",
 };
 static const char *const sleep_names[] = {
     [SLEEP_AWAKE] = "awake", [SLEEP_ASKING] = "asking", [SLEEP_ASLEEP] = "asleep"
@@ -106,6 +106,7 @@ static const struct json_row replica_rows[] = {
     { "successor", REPLICA(successor) },
     { "replacement", REPLICA(replacement) },
     { "failed", REPLICA(failed) },
+    { "rejected", REPLICA(rejected) },
     { "failures", REPLICA(failures) },
     { "excused", REPLICA(excused) },
     { "retry_us", REPLICA(retry_us), JSON_TIME },

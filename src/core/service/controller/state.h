@@ -60,6 +60,11 @@ struct replica_observation {
     int64_t silent_us, trial_us, probe_us;
     int64_t worked_us; /* when its GPU or CPU was last busy while it was silent */
 
+    /* Its clients' requests, as the endpoint reports them. 0: none was seen. */
+    int64_t served_us, failed_us; /* the last one that it served, and the last one that it failed */
+    int64_t failing_us;      /* since when the endpoint avoids it for several failures in a row */
+    uint32_t probe_failures; /* in a row, since then; a full server's 503 is none */
+
     /* Every sample of its GPUs between the two times showed this. */
     enum gpu_activity activity;
     int64_t activity_from_us, activity_until_us;
@@ -78,6 +83,7 @@ enum replica_cause {
     CAUSE_HUNG,    /* liveness checks fail, and its GPU is not busy */
     CAUSE_STALLED, /* it answers no requests */
     CAUSE_REFUSED, /* its job could not be submitted */
+    CAUSE_FAILING, /* it fails its clients' requests, and the probe too */
     CAUSE_COUNT,
 };
 
@@ -94,11 +100,12 @@ struct replica {
     bool successor;           /* an incumbent has the same number */
     bool replacement;         /* it was started as a successor, and has not been ready yet */
     bool failed;              /* STOPPING: it starts again afterwards */
-    uint32_t failures;        /* in a row */
-    uint32_t excused;         /* blameless ends in a row */
-    int64_t retry_us;         /* BACKOFF */
-    int64_t ready_us;         /* when this job first became ready; 0: it has not */
-    int64_t load_us;          /* how long that took */
+    bool rejected;     /* it fails requests that the old version serves; outlasts its restarts */
+    uint32_t failures; /* in a row */
+    uint32_t excused;  /* blameless ends in a row */
+    int64_t retry_us;  /* BACKOFF */
+    int64_t ready_us;  /* when this job first became ready; 0: it has not */
+    int64_t load_us;   /* how long that took */
 
     /* Stored for the caller. */
     uint32_t last_gpu; /* 1 + the ordinal of the GPU that its number last ran on; 0: none */

@@ -6,40 +6,12 @@
 
 #include "core/service/controller/replica_count.h"
 
-#define SETTLE_US CLOCK_MINUTE
-
-static struct world ready_world(uint32_t gpus, uint32_t slices, uint32_t replicas)
-{
-    struct world w = world_new(gpus, slices, replicas);
-    world_run(&w, SETTLE_US);
-    w.fewest_ready = world_count(&w, REPLICA_READY);
-    return w;
-}
-
-static uint32_t ready_with_version(const struct world *w, uint32_t version)
-{
-    uint32_t count = 0;
-    for (const struct replica *r = w->state.replicas; r < w->state.replicas + w->state.count; r++)
-        count += r->number && r->state == REPLICA_READY && r->version == version;
-    return count;
-}
-
 static void run_until(struct world *w, uint32_t number, enum replica_state state)
 {
     for (int i = 0; !world_replica(w, number) || world_replica(w, number)->state != state; i++) {
         assert_true(i < 10000);
         world_tick(w);
     }
-}
-
-/* Kills the replica's server. Returns the back-off. */
-static int64_t crash(struct world *w, uint32_t number)
-{
-    world_job(w, number)->seen.job = REPLICA_JOB_ENDED;
-    world_job(w, number)->placed = false;
-    (void)world_decide(w);
-    const struct replica *r = world_replica(w, number);
-    return r->state == REPLICA_BACKOFF ? r->retry_us - w->now_us : 0;
 }
 
 static void fail_checks(struct world *w, uint32_t number, uint32_t failures, bool slow)
@@ -385,6 +357,34 @@ static void a_drain_ends_with_a_fresh_count_of_zero_or_at_its_limit(void **state
     assert_int_equal(w.state.count, 0);
 }
 
+/* The minutes for which the first replica of an update keeps a request that does not end. */
+static int minutes_to_answer(uint32_t slices, bool drain_stated, int closes_at)
+{
+    AUTO(world) struct world w = ready_world(1, slices, 2);
+    struct world_job *old = world_job(&w, 1);
+    uint64_t id = old->id;
+    int minutes = 0;
+    old->seen.open = 1;
+    w.goal.drain_stated = drain_stated;
+    controller_restart(&w.state, false);
+    run_until(&w, 1, REPLICA_DRAINING);
+    world_run(&w, 10 * CLOCK_SECOND);
+    for (; world_find(&w, id); minutes++) {
+        w.closed[0] = minutes < closes_at ? MOVE_NONE : MOVE_SOON;
+        world_run(&w, CLOCK_MINUTE);
+    }
+    return minutes;
+}
+
+static void a_replaced_replica_gets_an_hour_unless_somebody_needs_its_place(void **state)
+{
+    (void)state;
+    assert_int_equal(minutes_to_answer(3, false, 100), 60);
+    assert_int_equal(minutes_to_answer(3, true, 100), 2);
+    assert_int_equal(minutes_to_answer(2, false, 100), 2);
+    assert_int_equal(minutes_to_answer(3, false, 9), 10);
+}
+
 /* ---- scaling and moving ---- */
 
 static void the_newest_replica_goes_first_but_a_gpus_last_one_last(void **state)
@@ -546,6 +546,22 @@ static void after_a_load_timeout_it_leaves_the_gpu_alone_until_a_request(void **
     assert_int_equal(world_used(&w, 0), 1);
 }
 
+static void only_the_replicas_that_went_to_sleep_count_as_waking(void **state)
+{
+    (void)state;
+    AUTO(world) struct world w = sleepy_world();
+    w.slices = 2;
+    w.goal.replicas = 3;
+    run_confirming(&w, SETTLE_US);
+    world_reload(&w);
+    w.taken[0] = w.state.seen.held = 1;
+    run_until(&w, 1, REPLICA_READY);
+    for (uint32_t number = 1; number <= 3; number++) /* the third never had a slice */
+        assert_int_equal(controller_has_slept(&w.state, world_replica(&w, number)), number == 2);
+    controller_limit_sleepers(&w.state, 1);
+    assert_false(controller_has_slept(&w.state, world_replica(&w, 2)));
+}
+
 static void a_woken_replica_keeps_its_place_in_the_queue(void **state)
 {
     (void)state;
@@ -677,6 +693,7 @@ int main(void)
         cmocka_unit_test(the_only_replica_makes_room_only_with_gap),
         cmocka_unit_test(an_update_stops_at_its_first_failure_and_can_be_undone),
         cmocka_unit_test(a_drain_ends_with_a_fresh_count_of_zero_or_at_its_limit),
+        cmocka_unit_test(a_replaced_replica_gets_an_hour_unless_somebody_needs_its_place),
         cmocka_unit_test(the_newest_replica_goes_first_but_a_gpus_last_one_last),
         cmocka_unit_test(scaling_down_takes_a_replica_from_the_fullest_gpu),
         cmocka_unit_test(a_replica_moves_without_a_gap_unless_its_gpu_is_unhealthy),
@@ -685,6 +702,7 @@ int main(void)
         cmocka_unit_test(it_stays_awake_while_an_update_is_stalled),
         cmocka_unit_test(it_is_down_and_awake_until_a_replica_has_been_ready),
         cmocka_unit_test(after_a_load_timeout_it_leaves_the_gpu_alone_until_a_request),
+        cmocka_unit_test(only_the_replicas_that_went_to_sleep_count_as_waking),
         cmocka_unit_test(a_woken_replica_keeps_its_place_in_the_queue),
         cmocka_unit_test(it_keeps_a_replica_that_could_not_start_again),
         cmocka_unit_test(the_endpoint_stops_after_the_last_replica),
