@@ -274,7 +274,7 @@ static void note_end(struct service *s, struct replica *r, struct now now)
     const struct replica_status *status = &replica_runtime(s, r)->status;
     describe_end(r, &end, status, now, &t);
     set_note(r, t.buf);
-    if (!status->error[0] && !r->seen.blameless)
+    if (!r->seen.blameless)
         add_output_to_note(r, status);
 }
 
