@@ -6,6 +6,7 @@ import pytest
 
 from harness import PROGRAMS, run, until
 from host import require
+from services import Service
 
 GIB = 1 << 30
 ANNA, BEN = 65534, 1
@@ -178,3 +179,39 @@ def test_a_personal_queue_reserves_whatever_a_job_uses(box):
     server.await_note("now has 2.0 GiB reserved")
     server.await_oom_score(1100, 0)
     assert "of the machine's memory" in server.why(server.sleeper("1", "100M"))
+
+
+@pytest.mark.slow
+def test_a_replica_that_keeps_a_job_waiting_is_named_and_gives_its_ram_back(box):
+    server = Server(box)
+    divvy = server.divvy
+    server.use(1300)
+    chat = Service(divvy, "chat")
+    leaks = ["sh", "-c", '/usr/bin/python3 -c "$0" "$1" private & shift; exec "$@"', PROGRAM, str(server.work)]
+    chat.apply(gpus=1, command=leaks + chat.command())
+    server.job = chat.wait_ready(1)[0]["job"]
+    until(lambda: server.reserved() == 2 * GIB, "its reservation has grown")
+    assert "chat.1" not in divvy.run("doctor", check=False).stdout
+
+    waiting = server.sleeper("3", "2750M")
+    divvy.kill()
+    divvy.start()
+    until(lambda: "the replica chat.1 has grown from 1.0 GiB to 2.0 GiB of RAM" in server.why(waiting), "why names it")
+    assert "the RAM of replica chat.1 of root keeps a job waiting" in divvy.run("doctor", check=False).stdout
+    assert f"its RAM keeps job {waiting} waiting" in " ".join(chat.run("show", user=BEN).stdout.split())
+
+    server.use(100)
+    divvy.wait_state(waiting, "running")
+    assert server.reserved() == GIB and "now has 1.0 GiB reserved" in divvy.notes(server.job)
+    [replica] = chat.wait_ready(1)
+    assert (replica["job"], replica["job_waiting_for_ram"]) == (server.job, None)
+
+
+@pytest.mark.slow
+def test_a_replica_keeps_the_ram_that_it_has_requested(box):
+    server = Server(box)
+    chat = Service(server.divvy, "chat").apply(gpus=1, mem="2G")
+    server.job = chat.wait_ready(1)[0]["job"]
+    waiting = server.sleeper("3", "2750M")
+    until(lambda: "the replica chat.1 has 2.0 GiB of RAM" in server.why(waiting), "why names it")
+    assert server.reserved() == 2 * GIB and chat.replicas()[0]["job_waiting_for_ram"] == waiting
