@@ -4,6 +4,10 @@
  * divvy-replica is the first process of a replica's job. It runs as the service's user, and inside
  * the container if there is one. It restarts nothing and exits when the server does; divvyd decides
  * from its status file (host/servicedir/replica_status.h).
+ *
+ * Its children are the server and after_start. It relays requests (relay.h) if the server listens
+ * on a port, if a container has a network option, or if the kernel lacks unix_diag. It masks
+ * secrets in the log, but not their encoded forms.
  */
 #ifndef DIVVY_CMD_REPLICA_REPLICA_H
 #define DIVVY_CMD_REPLICA_REPLICA_H

@@ -1,6 +1,13 @@
 /*
  * A service has no end, so the identity that its owner had at their last command is compared with
  * the user directory and the configuration again and again. Replicas that run are left alone.
+ *
+ * A start waits for no lookup, except for up to a second after divvyd has started, because the
+ * replica would lose the slice that its predecessor has just freed.
+ *
+ * getgrouplist hides failures, so a group counts as left only if the directory also answers for
+ * that group. Unless divvy.yaml names the group, the directory must also have listed the owner in
+ * it before. It stays in the stored identity, and so returns if the directory lists it again.
  */
 #include "daemon/services/internal.h"
 

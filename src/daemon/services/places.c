@@ -1,6 +1,25 @@
 /*
- * The places of a service: where each of its replicas was last ready, and what its owner's other
- * models are leaving to it. docs/dev/services.md has the rule.
+ * The places of a service: where each of its replicas was last ready, and what is being left to
+ * one.
+ *
+ * A service that has been ready keeps its places until it sleeps, scales down or stops. While no
+ * replica fills one, the scheduler keeps it free (core/sched/services/kept_places.h), from the
+ * moment that the job begins to end. The owner is charged for it, and it counts against their
+ * limits.
+ *
+ *   - It moves to where a replica of the same size starts. One of another size takes it over only
+ *     when it is ready.
+ *   - It is neither kept free nor charged while a fault, maintenance, a pool, a layout or a mode
+ *     closes it. None is kept on a GPU beyond the limit on service GPUs.
+ *   - It lapses after 30 minutes without a ready replica.
+ *   - A waiting replica is *promised* the room that another model yields, or that it needs beyond
+ *     its predecessor's place. That is a place too, which ends if the model stays after all.
+ *   - The place of a model that may yield, or of a service that was never ready, is *lent* if it is
+ *     not filled in the next cycle: the first replica of another service of the owner may take it.
+ *
+ * A replica is *next in line* (core/sched/services/replica_hints.h) if it has a place, has gone to
+ * sleep, or is the first of a service that has been ready. Such replicas may use each other's
+ * places, as when an update makes them larger. One that only adds to their number needs other room.
  */
 #include "daemon/services/internal.h"
 

@@ -8,7 +8,15 @@
  *
  * The database has the specs and one record per replica job, written in the same transaction as the
  * job. The links under RUN/services/NAME/ are not stored. They follow the committed state, and a
- * replica is signalled only after its links are gone.
+ * replica is signalled only after its links are gone. After a restart, only the drain time and the
+ * idle time begin again. While the database cannot be written, no step is taken, but a replica
+ * whose job has ended loses its links.
+ *
+ *     client -> divvy-endpoint, nginx or HAProxy -> N.sock -> the server's socket
+ *                                                          -> divvy-replica -> the server's port
+ *
+ * These processes communicate only through that directory (host/servicedir/servicedir.h), so they
+ * keep serving while divvyd is down.
  */
 #ifndef DIVVY_DAEMON_SERVICES_SERVICES_H
 #define DIVVY_DAEMON_SERVICES_SERVICES_H

@@ -5,6 +5,11 @@
  * connection is lost when one leaves. Whichever accepts a connection reads the request, and hands
  * both to the endpoint of the request's model. After that the sender can exit.
  *
+ * Each service has its own endpoint, so that its sleep, holding and balancing depend on no other.
+ * SO_REUSEPORT would give each its own queue of connections, and reset those when it exits. The
+ * whole request is read because the openai client puts `model` after the messages. The receiver
+ * checks the key again. A request waits a minute for an endpoint that is not running.
+ *
  * Each has the datagram socket NAME/endpoint/siblings.sock, which only its user can write to. The
  * first byte of a message is its type. Siblings may be of different releases, so this is stable:
  *

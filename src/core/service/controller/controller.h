@@ -15,16 +15,21 @@
  * It guarantees:
  *
  *   - A replica that has been ready is stopped only after it was drained, unless it has failed.
- *   - An update replaces one replica at a time, and halts at the first that does not become ready.
- *     The new one starts first. Only if the queue has no room for it does the old one make room,
- *     unless that would not help. The only ready replica does so only with `gap`.
- *   - A replica whose GPU is busy is never restarted, and slow readiness checks never take more
- *     than half of the replicas out of service.
+ *   - An update replaces one replica at a time. It halts at the first that does not become ready,
+ *     or that fails requests while the old ones do not. The new one starts first. Only if the queue
+ *     has no room for it does the old one make room, unless that would not help. The only ready
+ *     replica does so only with `gap`.
+ *   - Clients' failed requests alone restart no replica. Failed checks or probes restart none that
+ *     is working on its GPU, and slow readiness checks never take more than half of the replicas
+ *     out of service.
  *   - A service sleeps only if no request is open after the links were removed, and, unless it
  *     yields, none is held.
  *   - It sleeps only if it can be expected to wake: a replica of its version has loaded, none is
  *     failing to start, and the caller knows no obstacle. So a failure stays visible, and a service
  *     that waits for a GPU keeps its place in the queue.
+ *
+ * lifecycle.c describes a replica's states, and rollout.c its replacement. A new decision needs a
+ * scenario in tests/unit/core/service/; tests/model/model_service.c checks the guarantees.
  */
 #ifndef DIVVY_CORE_SERVICE_CONTROLLER_CONTROLLER_H
 #define DIVVY_CORE_SERVICE_CONTROLLER_CONTROLLER_H

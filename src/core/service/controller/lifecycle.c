@@ -1,4 +1,22 @@
-/* The life of one replica: loading, readiness, liveness, draining and its end. */
+/*
+ * The life of one replica: loading, readiness, liveness, draining and its end.
+ *
+ *     waiting -> loading -> ready <-> unready -> draining -> stopping
+ *     any state with a job -> stopping -> backoff -> waiting       if it fails
+ *
+ * It fails if it exits, exceeds its time for loading, fails the endpoint's probe three times in a
+ * row, or is hung. It is hung in three cases, of which the last two restart one replica at a time:
+ *
+ *   - Its liveness checks fail while its GPU is idle. It takes twice as many failures where the
+ *     driver reports no utilization.
+ *   - The endpoint reports that it answers nobody (cmd/endpoint/silence.h).
+ *   - No endpoint judges that, and for five minutes requests are open, none completes, and its GPU
+ *     is idle.
+ *
+ * The back-off doubles (controller.h), but the first failure of a replica that was ready has none.
+ * A drain ends when no request is open, or its time is over. If nobody needs the replica's place,
+ * that time is an hour for a move, and also for an update unless the owner has stated one.
+ */
 #include "core/service/controller/internal.h"
 
 #define TRIAL_US (3 * CLOCK_MINUTE)

@@ -1,4 +1,21 @@
-/* Scaling, rolling updates and moves: which replicas start, and which ones leave. */
+/*
+ * Scaling, rolling updates and moves: which replicas start, and which ones leave.
+ *
+ * Updates and moves start a successor with the same number, and the old replica drains once that is
+ * ready. Otherwise:
+ *
+ *                      the successor finds no room           the successor fails
+ *     update           the old one drains, if that helps     the update stops; it is retried
+ *     MOVE_SOON        the old one drains                    the old one drains
+ *     MOVE_IF_ROOM     both wait                             it is retried
+ *
+ * An update stops no working replica for a successor that has failed before; a restart of the
+ * service begins such an update again.
+ *
+ * A new spec is on trial until a replica has become ready with it, and again while one is rejected
+ * (new_replicas.c). Meanwhile other replicas restart with the previous spec, and the service does
+ * not sleep. A further update replaces the spec on trial, so `undo` returns to the one that worked.
+ */
 #include "core/service/controller/internal.h"
 
 /* It has not failed, but the queue has no room for it. This may last, so nothing waits for it. */
