@@ -2198,7 +2198,7 @@ components:
         applied_wall_us: {type: integer, nullable: true}
         applied_by: {type: string, nullable: true}
         can_undo: {type: boolean}
-        update_stalled: {type: boolean, description: "A replica of the new version failed, so the others keep the old one"}
+        update_stalled: {type: boolean, description: "A replica of the new version failed, or fails requests, so the others keep the old one"}
         next_wall_us: {type: integer, nullable: true, description: The next scheduled change in the number of replicas}
         next_replicas: {type: integer, nullable: true}
         directory: {type: string, description: It has the links 1.sock to 12.sock}
