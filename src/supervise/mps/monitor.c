@@ -8,13 +8,17 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "host/mps/control.h"
 #include "host/mps/monitor_protocol.h"
 #include "supervise/mps/control_daemon.h"
 
-#define COMMAND_US (15 * CLOCK_SECOND)
-/* A server initializes the GPU, which takes seconds without persistence mode. */
+#define COMMAND_US (15 * CLOCK_SECOND) /* once the server runs */
+/*
+ * The only limit of a start. A server initializes the GPU, which takes seconds without persistence
+ * mode, and the daemon answers no command meanwhile.
+ */
 #define START_US (30 * CLOCK_SECOND)
 #define START_POLL_US (CLOCK_SECOND / 25)
 #define CHECK_US CLOCK_SECOND
@@ -29,7 +33,8 @@ struct monitor {
     struct mps_status status;
     int log_dir, signals;
     pid_t server;
-    bool quit; /* it was asked to stop */
+    int64_t start_by_us; /* boot time */
+    bool quit;           /* it was asked to stop */
 };
 
 static int64_t boot_us(void)
@@ -64,14 +69,15 @@ static void wait_for(struct monitor *m, int64_t us)
 
 /* ---- start ---- */
 
-/* Repeats `step` while it returns -EAGAIN. */
+/* Repeats `step` while it returns -EAGAIN. Its commands can take all the time that is left. */
 static int await(struct monitor *m, int (*step)(struct monitor *m, struct err *e), struct err *e)
 {
-    for (int64_t end_us = boot_us() + START_US;;) {
+    for (;;) {
+        m->control.limit_us = MAX_OF(m->start_by_us - boot_us(), CLOCK_SECOND);
         int r = control_daemon_check(&m->daemon, e);
         if (r == 0)
             r = step(m, e);
-        if (r != -EAGAIN || m->quit || boot_us() >= end_us)
+        if (r != -EAGAIN || m->quit || boot_us() >= m->start_by_us)
             return r;
         report(m, boot_us());
         wait_for(m, START_POLL_US);
@@ -102,6 +108,7 @@ static int server_is_active(struct monitor *m, struct err *e)
 static int start(struct monitor *m, char *program, struct err *e)
 {
     const struct mps_settings *s = &m->settings;
+    m->start_by_us = boot_us() + START_US;
     int r = control_daemon_start(&m->daemon, program, m->log_dir, e);
     if (r == 0)
         r = await(m, daemon_answers, e);
@@ -111,6 +118,7 @@ static int start(struct monitor *m, char *program, struct err *e)
         r = mps_start_server(&m->control, getuid(), e);
     if (r == 0)
         r = await(m, server_is_active, e);
+    m->control.limit_us = COMMAND_US;
     return r < 0 ? r : mps_check_server_percentage(&m->control, m->server, s->thread_percent, e);
 }
 
