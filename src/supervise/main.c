@@ -44,6 +44,7 @@
 #include "supervise/loop.h"
 #include "supervise/mps/clients.h"
 #include "supervise/mps/monitor.h"
+#include "supervise/mps/own_directory.h"
 #include "supervise/terminal/multiplexers.h"
 
 #define EXIT_TAKEN 3
@@ -125,7 +126,9 @@ static int supervise(int dir, struct err *e)
     if (jobdir_read_spec(dir, &spec, &why) < 0)
         return end_unreadable(dir, &why, e);
     auto_close int sockets = multiplexers_create_dir(&spec);
+    mps_own_directory_choose(&spec);
     r = attempt_run(dir, &spec, e);
+    mps_own_directory_remove(&spec);
     if (sockets >= 0)
         multiplexers_remove_dir(&spec);
     return r;

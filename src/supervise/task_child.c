@@ -34,6 +34,7 @@
 #include "supervise/batch_script_source.h"
 #include "supervise/snapshot/changed_files.h"
 #include "supervise/snapshot/frozen_job.h"
+#include "supervise/mps/own_directory.h"
 #include "supervise/mps/private_shm.h"
 #include "supervise/shim_injection.h"
 
@@ -561,6 +562,8 @@ void child_run(struct child *c)
         (void)ioctl(0, TIOCSCTTY, 0); /* on failure only Ctrl-C is lost */
     note_changed_files(c);
     frozen_job_add_environment(&c->env);
+    if (!c->client)
+        mps_own_directory_add_environment(c->spec, c->task, &c->env);
     run_program(c);
 }
 

@@ -3,6 +3,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 
@@ -11,6 +12,7 @@ import pytest
 import harness
 from harness import until
 from host import require
+from private_tmp import private_tmp
 
 BUS = """<!DOCTYPE busconfig PUBLIC "-//freedesktop//DTD D-Bus Bus Configuration 1.0//EN"
  "http://www.freedesktop.org/standards/dbus/1.0/busconfig.dtd">
@@ -163,6 +165,26 @@ def test_an_mps_server_is_a_unit_of_its_own(room):
     assert room.ended(job)["state"] == "completed"
     assert [line.split("@")[0] for line in room.asked()[1:]] == ["StartUnit divvy-mps", "StartUnit divvy-job"]
     assert "/run/divvy/mps/attempts/%i\n" in (harness.BUILD / "dist/systemd/divvy-mps@.service").read_text()
+
+
+def test_a_job_finds_roots_mps_daemon_although_divvyd_has_a_private_tmp(room):
+    within = room.within
+    room.within = [*within, *private_tmp(room.box, "host-tmp")]
+    room.manager_up("start")
+    room.within = [*within, *private_tmp(room.box, "private-tmp")]
+    assert "\nPrivateTmp=yes\n" in (harness.BUILD / "dist/systemd/divvyd.service").read_text()
+    room.daemon_up()
+    room.within = within
+
+    def uses_default():
+        job = room.submit("--gpus", "1", "--", "sh", "-c", '[ -z "$CUDA_MPS_PIPE_DIRECTORY" ]')
+        return room.ended(job)["state"] == "completed"
+    assert not uses_default()
+    (room.box.folder / "host-tmp/nvidia-mps").mkdir()
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as daemon:
+        daemon.bind(str(room.box.folder / "host-tmp/nvidia-mps/control"))
+        daemon.listen()
+        assert uses_default()
 
 
 def test_the_manager_is_asked_to_load_nvidia_uvm(room):

@@ -160,6 +160,6 @@ def test_only_an_early_failure_is_rerun(box, minutes, expected):
 @pytest.mark.slow
 def test_an_mps_job_runs_again_without_mps(box):
     divvy = SharedGpu(box, "polling", config=ON).divvy
-    job = submit_failing(divvy, *SHARE, "--mps", first='echo "${CUDA_MPS_PIPE_DIRECTORY:+MPS}" >>runs')
+    job = submit_failing(divvy, *SHARE, "--mps", first='echo $(test -d "$CUDA_MPS_PIPE_DIRECTORY" && echo MPS) >>runs')
     assert outcome(divvy, job) == ("completed", 2)
     assert (box.folder / "runs").read_text().splitlines() == ["MPS", ""]

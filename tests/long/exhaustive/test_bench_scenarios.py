@@ -16,7 +16,7 @@ SHIM_OFF = "the CUDA shim is not enabled in divvy.yaml"
 def test_a_command_runs_under_each_real_mechanism(box):
     divvy = benchmarks.start(box, settings="sharing: {shim: on}\n")
     done = divvy.run("bench", "gpu0", *QUICK, "--", "sh", "-c",
-                     'echo "${CUDA_MPS_PIPE_DIRECTORY:+mps} $(divvy-probe --json --seconds 0)" >> seen')
+                     'echo "$(test -d "$CUDA_MPS_PIPE_DIRECTORY" && echo mps) $(divvy-probe --json --seconds 0)" >> seen')
     lines = done.stdout.splitlines()
     assert lines[0].startswith("These figures are simulated") and max(map(len, lines)) <= 80
     assert [line.split()[0] for line in lines[3:9]] == ["MODE", "alone", "MIG", "time-sliced", "MPS", "shim"]
@@ -56,7 +56,7 @@ def test_throttling_is_noted_and_the_callers_mps_settings_are_ignored(box):
 def test_a_command_that_bypasses_mps_is_reported(box):
     divvy = benchmarks.start(box, "t4")
     client = benchmarks.launch(divvy, "--json", "--", "sh", "-c",
-                               '[ -n "$CUDA_MPS_PIPE_DIRECTORY" ] && [ ! -e go ] || exit 0\n'
+                               '[ -d "$CUDA_MPS_PIPE_DIRECTORY" ] && [ ! -e go ] || exit 0\n'
                                "env -u CUDA_MPS_PIPE_DIRECTORY divvy-probe --seconds 600 >/dev/null 2>&1 &\n"
                                "until [ -e go ]; do sleep 0.1; done; kill $!")
     harness.until(lambda: [job for job in divvy.json("queue")["jobs"] if "not a client" in (job["reason"] or "")],
@@ -71,7 +71,7 @@ def test_a_command_that_bypasses_mps_is_reported(box):
 def test_a_benchmark_that_ends_early_shows_what_it_has_measured(box, interrupt):
     divvy = benchmarks.start(box, "t4")
     client = benchmarks.launch(divvy, "--json", "--", "sh", "-c",
-                               '[ -z "$CUDA_MPS_PIPE_DIRECTORY" ] || { touch held; exec sleep 600; }')
+                               '[ ! -d "$CUDA_MPS_PIPE_DIRECTORY" ] || { touch held; exec sleep 600; }')
     harness.until((box.folder / "held").exists, "a tenant runs under MPS")
     if interrupt:
         client.terminate()
