@@ -94,3 +94,11 @@ mode_t fds_umask(void)
     (void)umask(mask); /* cannot fail */
     return mask;
 }
+
+void fds_reserve_standard(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+        if (fcntl(fd, F_GETFD) <
+            0) /* open returns the lowest free number, or the stream stays closed */
+            (void)!open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY);
+}

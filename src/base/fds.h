@@ -25,6 +25,12 @@ void fds_close(int first, int last);
 /* Sets close-on-exec on `first` and all higher descriptors. */
 void fds_close_on_exec(int first);
 
+/*
+ * Keeps later files from taking the place of a closed standard stream. Reading such an input, or
+ * writing such an output, still fails with EBADF. Call it first in main.
+ */
+void fds_reserve_standard(void);
+
 /* Creates a pipe whose ends are closed on exec. */
 int fds_pipe(int *ret_read, int *ret_write, struct err *e);
 

@@ -1,4 +1,5 @@
 /* Entry point of the complete `divvy` program: help, version and subcommand dispatch. */
+#include "base/fds.h"
 #include "client/command/subcommand.h"
 
 #include <locale.h>
@@ -234,6 +235,7 @@ static int read_cluster_key(struct session *s)
 
 int main(int argc, char **argv)
 {
+    fds_reserve_standard();
     struct session s = { .caller_name = caller_name, .read_cluster_key = read_cluster_key };
     /* Numbers and dates stay as in "C", like the English around them. No locale means ASCII. */
     (void)setlocale(LC_CTYPE, "");

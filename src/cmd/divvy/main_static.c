@@ -6,6 +6,7 @@
  * submit. Static glibc cannot use NSS or load a driver, so this program links no code that does. A
  * call that turns out to need either is passed to divvy-all before it has any effect.
  */
+#include "base/fds.h"
 #include "client/command/subcommand.h"
 
 #include <signal.h>
@@ -55,6 +56,7 @@ static subcommand_fn find(const char *word)
 
 int main(int argc, char **argv)
 {
+    fds_reserve_standard();
     struct session s = { .hand_over = hand_over,
                          .read_cluster_key = read_cluster_key,
                          .argv = argv };

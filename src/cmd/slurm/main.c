@@ -1,4 +1,5 @@
 /* Entry point of the Slurm-compatible commands: dispatches on the program name. */
+#include "base/fds.h"
 #include "cmd/slurm/command.h"
 
 #include <signal.h>
@@ -38,6 +39,7 @@ static int run(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
+    fds_reserve_standard();
     advice_needs_terminal = true;
     (void)signal(SIGPIPE, SIG_IGN);                    /* cannot fail */
     if (argc > 1 && strstr(argv[0], "slurm-commands")) /* slurm-commands squeue ... */

@@ -487,6 +487,7 @@ static void apply_pty(struct srun_options *words)
 
 int main(int argc, char **argv)
 {
+    fds_reserve_standard();
     if (!getenv("DIVVY_ATTEMPT") && argc > 1 && strcmp(argv[1], "--version") != 0 &&
         strcmp(argv[1], "-V") != 0)
         exec_as_new_job(argv);
