@@ -17,6 +17,7 @@
 #include "base/macros.h"
 #include "base/net/unix_socket.h"
 #include "base/paths.h"
+#include "client/rpc/background_input.h"
 #include "client/rpc/supervisor_packet.h"
 #include "core/proto/terminal_modes.h"
 
@@ -49,6 +50,8 @@ struct relay {
     struct terminal_modes modes;                 /* what a detachable job has set */
     int64_t redraw_us;                           /* when force_redraw is due; 0: never */
     bool redraw_begun, shrunk;
+    struct background_input background; /* without `pty` */
+    int streams[3];                     /* likewise: those that the job gets */
 };
 
 /* ---- connecting --------------------------------------------------------- */
@@ -146,6 +149,7 @@ static void undo_modes(const struct relay *r)
 
 static void relay_done(struct relay *r)
 {
+    background_input_done(&r->background);
     if (r->raw)
         (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &r->saved); /* the terminal may be closed */
     if (r->signals < 0)
@@ -163,12 +167,10 @@ static struct winsize window_size(void)
     return size;
 }
 
-static const int standard[3] = { STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO };
-
 static int send_packet(const struct relay *r, enum attach_type type, const void *body, size_t len,
                        struct err *e)
 {
-    int code = packet_send(r->sock, type, body, len, r->pty ? NULL : standard);
+    int code = packet_send(r->sock, type, body, len, r->pty ? NULL : r->streams);
     /* A supervisor that refuses has already closed the socket; its error can still be read. */
     return code < 0 && code != -EPIPE ? err_set(e, code, "cannot attach: %s", strerror(-code)) : 0;
 }
@@ -355,19 +357,22 @@ static int receive_packet(struct relay *r, struct job_exit *ret, struct err *e)
  */
 static int poll_once(struct relay *r, struct job_exit *ret, struct err *e)
 {
-    bool reads = r->pty && !r->input_over && r->input_len == 0;
+    bool reads =
+        r->pty ? !r->input_over && r->input_len == 0 : background_input_is_due(&r->background);
     struct pollfd fds[4] = { { .fd = r->sock,
                                .events = (short)(POLLIN | (r->input_len ? POLLOUT : 0)) },
                              { .fd = r->signals, .events = POLLIN },
                              { .fd = reads ? STDIN_FILENO : -1, .events = POLLIN },
                              { .fd = r->terminal } };
-    if (poll(fds, 4, force_redraw(r)) < 0)
+    if (poll(fds, 4, r->background.active ? BACKGROUND_INPUT_POLL_MS : force_redraw(r)) < 0)
         return errno == EINTR ? 0 : err_sys(e, "cannot wait for the job");
     if (fds[3].revents)
         return err_set(e, -EIO, "the terminal was closed");
     int code = fds[1].revents ? forward_signals(r, e) : 0;
-    if (code == 0 && fds[2].revents)
+    if (code == 0 && fds[2].revents && r->pty)
         read_input(r);
+    else if (code == 0 && fds[2].revents)
+        background_input_forward(&r->background);
     if (code == 0 && r->input_over && r->detachable)
         return err_set(e, -EIO, "the terminal was closed");
     if (code == 0 && r->input_len > 0)
@@ -389,7 +394,10 @@ static int relay(int sock, enum relay_mode mode, const struct enter_request *ent
         .pty = mode != RELAY_STREAMS,
         .detachable = mode >= RELAY_DETACHABLE,
         .resumed = mode == RELAY_RESUMED,
+        .streams = { STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO },
     };
+    if (!r.pty)
+        r.streams[STDIN_FILENO] = background_input_open(&r.background);
     int code = open_signals(&r, e);
     if (code == 0 && r.pty)
         code = make_raw(&r, e);

@@ -1,5 +1,6 @@
 rpc = static_library('rpc',
   'api_call.c',
+  'background_input.c',
   'interactive_client.c',
   'client.c',
   'single_request.c',
