@@ -3,6 +3,7 @@
  *
  * Nodes run one after the other in the order in which they were added, which satisfies any
  * dependencies that they were given. Edges are therefore not stored.
+ * Captured copies, memsets and host functions do nothing when the graph runs.
  */
 #ifndef DIVVY_SIM_LIB_CUDA_GRAPH_GRAPH_H
 #define DIVVY_SIM_LIB_CUDA_GRAPH_GRAPH_H
