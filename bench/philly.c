@@ -223,7 +223,7 @@ static double mean_wait_s(const struct trace *t, const struct replay_result *res
     return n ? sum / (double)n : 0;
 }
 
-/* Shows how backfill differs from skipping; see docs/admin/scheduling.md. */
+/* Shows how backfill differs from skipping. */
 static void print_waits(const struct trace *t, const char *name, const struct replay_policy *policy)
 {
     struct counted_gpus counted_gpus = { .gpus = GPUS, .free = GPUS };
