@@ -28,12 +28,17 @@
 static const char *const dirs[] = { "/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu",
                                     "/usr/lib64", "/usr/lib" };
 
+static void forget_files(struct cdi_facts *f)
+{
+    for (; f->file_count; f->file_count--) {
+        free(f->files[f->file_count - 1].path);
+        free(f->files[f->file_count - 1].real);
+    }
+}
+
 void cdi_facts_done(struct cdi_facts *f)
 {
-    for (size_t i = 0; i < f->file_count; i++) {
-        free(f->files[i].path);
-        free(f->files[i].real);
-    }
+    forget_files(f);
     free(f->files);
     free(f->driver_root);
     device_numbers_done(&f->numbers);
@@ -85,14 +90,25 @@ static void add_file(struct cdi_facts *f, const char *path, char *take_real)
     f->files[f->file_count++] = (struct cdi_file){ .path = text_dup(path), .real = take_real };
 }
 
-/* Adds a library, or a symlink to one, if its file name ends in the driver version. */
+/* These parts of the driver have versions of their own. */
+static bool has_own_version(const char *name)
+{
+    static const char *const starts[] = { "libnvidia-nvvm70.so", "libnvidia-api.so",
+                                          "libnvidia-egl-" };
+    for (size_t i = 0; i < ARRAY_LEN(starts); i++)
+        if (text_starts(name, starts[i]))
+            return true;
+    return false;
+}
+
+/* Adds a library, or a symlink to one, if it belongs to the driver whose files have this `end`. */
 static void add_library(struct cdi_facts *f, const char *dir, const char *name, const char *end)
 {
     if (!text_starts(name, "lib") || !strstr(name, ".so"))
         return;
     auto_free char *path = text_fmt("%s/%s", dir, name);
     auto_free char *real = relative_realpath(f->driver_root, path);
-    if (real && text_ends(real, end))
+    if (real && (text_ends(real, end) || has_own_version(name)))
         add_file(f, path, take_ptr(real));
 }
 
@@ -144,24 +160,43 @@ static void add_aliases(struct cdi_facts *f)
                 add_file(f, aliases[k][1], text_dup(f->files[i].real));
 }
 
+static bool has_library_of_version(const struct cdi_facts *f, const char *end)
+{
+    for (size_t i = 0; i < f->file_count; i++)
+        if (text_ends(f->files[i].real, end))
+            return true;
+    return false;
+}
+
 static void find_files(struct cdi_facts *f, const char *driver_version)
 {
-    static const char *const others[] = { "/usr/bin/nvidia-smi",
-                                          "/usr/bin/nvidia-debugdump",
-                                          "/usr/bin/nvidia-cuda-mps-control",
-                                          "/usr/bin/nvidia-cuda-mps-server",
-                                          "/usr/share/glvnd/egl_vendor.d/10_nvidia.json",
-                                          "/usr/share/vulkan/icd.d/nvidia_icd.json",
-                                          "/etc/vulkan/icd.d/nvidia_icd.json",
-                                          "/etc/OpenCL/vendors/nvidia.icd",
-                                          "/usr/share/nvidia/nvoptix.bin" };
+    static const char *const others[] = {
+        "/usr/bin/nvidia-smi",
+        "/usr/bin/nvidia-debugdump",
+        "/usr/bin/nvidia-cuda-mps-control",
+        "/usr/bin/nvidia-cuda-mps-server",
+        "/usr/share/glvnd/egl_vendor.d/10_nvidia.json",
+        "/usr/share/egl/egl_external_platform.d/09_nvidia_wayland2.json",
+        "/usr/share/egl/egl_external_platform.d/10_nvidia_wayland.json",
+        "/usr/share/egl/egl_external_platform.d/15_nvidia_gbm.json",
+        "/usr/share/egl/egl_external_platform.d/20_nvidia_xcb.json",
+        "/usr/share/egl/egl_external_platform.d/20_nvidia_xlib.json",
+        "/usr/share/vulkan/implicit_layer.d/nvidia_layers.json",
+        "/etc/vulkan/implicit_layer.d/nvidia_layers.json",
+        "/usr/share/vulkan/icd.d/nvidia_icd.json",
+        "/etc/vulkan/icd.d/nvidia_icd.json",
+        "/etc/OpenCL/vendors/nvidia.icd",
+        "/usr/share/nvidia/nvoptix.bin"
+    };
     if (!driver_version[0])
         return;
     auto_free char *end = text_fmt(".so.%s", driver_version);
     for (size_t i = 0; i < ARRAY_LEN(dirs); i++)
         scan_library_dir(f, dirs[i], end);
-    if (!f->file_count)
-        return; /* a program without its libraries is of no use */
+    if (!has_library_of_version(f, end)) { /* the rest is of no use without them */
+        forget_files(f);
+        return;
+    }
     add_aliases(f);
     mirror_libraries(f, CDI_MULTIARCH);
     mirror_libraries(f, "/usr/lib64");

@@ -37,6 +37,22 @@ def test_libraries_are_mounted_for_every_distribution(box, machine, directory):
     assert sources["/usr/lib64/libcuda.so.1"] == sources[f"{MULTIARCH}/libcuda.so.1"] == library
 
 
+def test_libraries_with_a_version_of_their_own_are_mounted_with_the_driver(box, machine):
+    def mounted():
+        mounts = json.loads(box.divvy.run("cdi").stdout)["containerEdits"].get("mounts", [])
+        return {pathlib.Path(mount["containerPath"]).name for mount in mounts}
+
+    own = {"libnvidia-nvvm70.so.4", "libnvidia-api.so.1", "libnvidia-egl-gbm.so.1.1.2"}
+    others = {"libnvidia-container.so.1", "libnvidia-eglcore.so.470.1", "libEGL.so.1"}
+    directory = machine.folder / f"root{MULTIARCH}"
+    directory.mkdir(parents=True, exist_ok=True)
+    for name in own | others:
+        (directory / name).touch()
+    assert not mounted() & own
+    install_libcuda(machine, MULTIARCH)
+    assert mounted() & (own | others) == own
+
+
 def test_the_hook_is_found_on_the_node_outside_the_driver_root(box, machine):
     def hooks():
         done = box.divvy.run("cdi", env={"DIVVY_CDI_ROOT": "/root", "NVIDIA_CDI_HOOK_PATH": "/opt/nvidia-ctk"})

@@ -20,12 +20,17 @@ static bool is_file(const struct stat *st, const char *path)
 /* The simulated libraries have the same names, and a link can give NVIDIA's any other. */
 enum caller paths_caller(const void *address)
 {
+    /* The test of the persistence daemon installs the last two. */
+    static const char *const like_nvml[] = { INSTALLED "/lib/libnvidia-ml.so.1",
+                                             INSTALLED "/lib/libnvidia-cfg.so.1",
+                                             INSTALLED "/bin/nvidia-persistenced" };
     Dl_info library;
     struct stat st;
     if (!dladdr(address, &library) || stat(library.dli_fname, &st) < 0)
         return CALLER_OTHER;
-    if (is_file(&st, INSTALLED "/lib/libnvidia-ml.so.1"))
-        return CALLER_NVML;
+    for (size_t i = 0; i < ARRAY_LEN(like_nvml); i++)
+        if (is_file(&st, like_nvml[i]))
+            return CALLER_NVML;
     return is_file(&st, INSTALLED "/cuda/libcuda.so.1") ? CALLER_CUDA : CALLER_OTHER;
 }
 
