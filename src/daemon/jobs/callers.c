@@ -90,9 +90,3 @@ void callers_tick(struct daemon *d)
             return; /* the failed write reloads the state */
     }
 }
-
-void callers_done(struct jobs *jobs)
-{
-    json_decref(jobs->callers.all);
-    jobs->callers = (struct caller_watch){ .all = NULL };
-}

@@ -81,10 +81,6 @@ struct jobs {
     struct caller_watch callers;
 };
 
-/* ---- callers.c ---- */
-
-void callers_done(struct jobs *jobs);
-
 /* ---- jobs.c ---- */
 
 /* Adds a job to the scheduler. */

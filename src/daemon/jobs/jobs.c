@@ -60,7 +60,8 @@ void jobs_done(struct daemon *d)
     eligibility_done(d);
     sweeps_done(d->jobs);
     start_retries_done(d->jobs);
-    callers_done(d->jobs);
+    json_decref(d->jobs->callers.all);
+    d->jobs->callers = (struct caller_watch){ .all = NULL };
     d->jobs->crash_watch = (struct crash_watch){ .checked = false };
     job_counts_done(d);
     free(d->jobs->active);
