@@ -75,7 +75,7 @@ static bool is_listed(const char *word, size_t len, const char *list)
 
 static bool has_word(const char *list, const char *word)
 {
-    return is_listed(word, strlen(word), list);
+    return word && is_listed(word, strlen(word), list);
 }
 
 /* ./node may be anybody's program. */
