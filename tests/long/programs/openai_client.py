@@ -5,6 +5,7 @@
     list    only lists the models
     load    repeats `ask` in four threads until standard input ends; prints a line for each
     mixed   makes 300 requests for three models, half of them streaming; prints how often each model answered
+    turns   sends a batch, and a chat with OTHER_KEY; prints how many answers preceded the chat's, and followed it
     refused expects that a wrong key is refused
 """
 import collections
@@ -14,8 +15,10 @@ import os
 import random
 import sys
 import threading
+import time
 
 WIDTH = 64
+BATCH = 100
 LETTER_A = 3 + ord("a")  # its token
 MODELS = ["chat", "coder", "writer"]
 
@@ -48,9 +51,9 @@ def write_model(path):
     writer.close()
 
 
-def connect(url):
+def connect(url, key="KEY"):
     import openai
-    return openai.OpenAI(base_url=url, api_key=os.environ["KEY"], max_retries=0)  # retries would hide losses
+    return openai.OpenAI(base_url=url, api_key=os.environ[key], max_retries=0)  # retries would hide losses
 
 
 def list_models(client):
@@ -99,6 +102,30 @@ def mixed(client):
         print(json.dumps(collections.Counter(pool.map(lambda request: complete(client, *request), requests))))
 
 
+def generate(client, tokens, stream):
+    """For any server: the answer must have its full length."""
+    options = {"stream": True, "stream_options": {"include_usage": True}} if stream else {}
+    answer = client.chat.completions.create(model="chat", messages=[{"role": "user", "content": "Hello"}], max_tokens=tokens,
+                                            logit_bias={str(LETTER_A): 100}, **options)
+    parts = list(answer) if stream else [answer]
+    assert parts[-1].usage.completion_tokens == tokens and (len(parts) > 2) == stream
+
+
+def turns(client):
+    other = connect(client.base_url, "OTHER_KEY")
+    generate(other, 5, True)
+    with concurrent.futures.ThreadPoolExecutor(BATCH) as pool:
+        batch = [pool.submit(generate, client, int(os.environ["TOKENS"]), bool(number % 2)) for number in range(BATCH)]
+        while sum(one.done() for one in batch) < BATCH // 5:
+            time.sleep(0.02)
+        before = sum(one.done() for one in batch)
+        generate(other, 5, True)
+        after = sum(one.done() for one in batch)
+    for one in batch:
+        one.result()
+    print(json.dumps([after - before, BATCH - after]))
+
+
 def refused(client):
     import openai
     for call in client.models.list, *(lambda model=model: complete(client, model, False) for model in MODELS):
@@ -115,4 +142,5 @@ if __name__ == "__main__":
     if verb == "model":
         write_model(argument)
     else:
-        {"ask": ask, "list": list_models, "load": load, "mixed": mixed, "refused": refused}[verb](connect(argument))
+        {"ask": ask, "list": list_models, "load": load, "mixed": mixed, "turns": turns,
+         "refused": refused}[verb](connect(argument))

@@ -128,6 +128,42 @@ def test_three_models_share_a_port_and_a_gpu_that_holds_two(box):
     print(f"300 requests were answered, with {len(replica_jobs()) - before} starts of a server")
 
 
+def test_a_stream_passes_another_keys_batch(box, services):
+    port, model, keys = free_port(), box.folder / "tiny.gguf", box.folder / "keys"
+    env = {**CLIENT_ENV, "OTHER_KEY": "another-key-012345", "TOKENS": "150"}
+    harness.run(*CLIENT, "model", model, env=env)
+    keys.write_text(f"batch {env['KEY']}\nperson {env['OTHER_KEY']}\n")
+    chat = services.new().apply(command=[SERVER, "-m", str(model), "--parallel", "2", "-t", "1"], slice="1g.10gb",
+                                listen=port, model="chat", keys=str(keys))
+    chat.run("show", "--wait", f"{PATIENCE:.0f}s")
+    ahead, behind = json.loads(harness.run(*CLIENT, "turns", f"http://127.0.0.1:{port}/v1", env=env, timeout=1200).stdout)
+    print(f"{ahead} requests of the batch were answered before the chat, and {behind} after it")
+    assert ahead < behind and chat.view()["endpoint"]["turns"] == "on"
+
+
+def test_ollama_wakes_with_its_model_loaded_and_has_no_turns(box, services):
+    """As in the guide. The model exists nowhere else, so it cannot have been downloaded."""
+    port, program = free_port(), pathlib.Path(SERVER).parents[2] / "ollama/bin/ollama"
+    harness.run(*CLIENT, "model", box.folder / "tiny.gguf", env=CLIENT_ENV)
+    (box.folder / "Modelfile").write_text("FROM ./tiny.gguf\nPARAMETER num_thread 1\n")
+    chat = services.new()
+    spec = {"command": [str(program), "serve"], "slice": "1g.10gb", "listen": port, "model": "chat", "ready": "/api/version",
+            "env": {"HOME": str(box.folder), "OLLAMA_NO_CLOUD": "1", "PATH": f"{program.parent}:/usr/bin:/bin"}}
+    chat.apply(**spec).run("show", "--wait", f"{PATIENCE:.0f}s")
+    harness.run(program, "create", "chat", "-f", box.folder / "Modelfile",
+                env={"HOME": str(box.folder), "OLLAMA_HOST": f"http://127.0.0.1:{port}"}, timeout=300)
+    chat.apply(**spec, after_start='ollama run chat ""', sleep_after="1s")
+    chat.wait(lambda view: view["state"] == "sleeping" and not view["replicas"], "it sleeps")
+    chat.apply(**spec, after_start='ollama run chat ""', sleep_after="1h")
+    assert request(port, "/api/show", b'{"model": "chat"}').status == 200
+    assert [model["name"] for model in request(port, "/api/ps").json()["models"]] == ["chat:latest"]
+
+    body = json.dumps({"model": "chat", "prompt": "Hi", "max_tokens": 50}).encode()
+    with concurrent.futures.ThreadPoolExecutor(12) as pool:
+        assert set(pool.map(lambda _: request(port, "/v1/completions", body).status, range(12))) == {200}
+    chat.wait(lambda view: view["endpoint"]["turns"] == "off", "it has no turns")
+
+
 def test_clients_cannot_tell_llama_server_from_its_endpoint(box, services):
     port, model = free_port(), box.folder / "tiny.gguf"
     harness.run(*CLIENT, "model", model, env=CLIENT_ENV)

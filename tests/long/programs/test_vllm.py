@@ -12,7 +12,7 @@ import pytest
 
 import client_table
 from frameworks import DRIVER
-from harness import PATIENCE, SOURCE, until
+from harness import PATIENCE, SOURCE, run, until
 from reference_server import Server
 from services import MockServer, connect, free_port, request
 
@@ -143,6 +143,18 @@ def test_clients_get_the_same_results_from_the_server_and_from_its_port(site):
     server.divvy("service", "start", "other", "--model=other", f"--listen={server.port}", "--slice=1g.10gb", "--wait=10m",
                  "--", *MockServer(server.folder, "other").command(), user=USER)
     compare()
+
+
+def test_a_stream_passes_another_keys_batch(site):
+    server = site("a100-80gb:1")
+    env = {"KEY": "a-key-0123456789", "OTHER_KEY": "another-key-012345", "TOKENS": "20", "PYTHONDONTWRITEBYTECODE": "1"}
+    server.shell(f"umask 077; printf '%s\\n' 'batch {env['KEY']}' 'person {env['OTHER_KEY']}' >keys", USER)
+    server.start("--slice=2g.20gb", "--model=chat", "--keys=keys")
+    server.wait_ready(1)
+    client = [f"{PROGRAMS}/venv/bin/python3", pathlib.Path(__file__).with_name("openai_client.py")]
+    ahead, behind = json.loads(run(*client, "turns", f"http://127.0.0.1:{server.port}/v1", env=env, timeout=1200).stdout)
+    print(f"{ahead} requests of the batch were answered before the chat, and {behind} after it")
+    assert ahead < behind and server.divvy("service", "show", "chat")["endpoint"]["turns"] == "on"
 
 
 @pytest.mark.parametrize("shim, count", [("off", 2), ("on", 1)], ids=["cooperative", "shim"])
