@@ -48,7 +48,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
       - uses: actions/setup-go@v6
-        if: matrix.stage == 'programs'
+        if: matrix.stage == 'programs' || matrix.stage == 'nvidia'
         with:
           go-version: stable
       - run: chown -R root . && scripts/check --long "$STAGE"
