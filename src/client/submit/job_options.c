@@ -285,7 +285,8 @@ static struct argp_option describe(const struct row *t, enum job_options_use use
     if (use == JOB_OPTIONS_IDE && !suits_ide(t))
         o.flags = OPTION_HIDDEN;
     if (use == JOB_OPTIONS_CHANGE && t->option == OPT_ENV)
-        o.doc = "all replaces the job's variables with your current ones; NAME=VALUE sets one";
+        o.doc = "all adds your current variables to the job's, and none,all replaces them; "
+                "NAME=VALUE sets one";
     if (use == JOB_OPTIONS_CHANGE && t->option == OPT_ARRAY) {
         o.arg = "%N";
         o.doc = "run at most N tasks of an array at a time; %0: no limit";
