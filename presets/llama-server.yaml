@@ -12,4 +12,5 @@ memory_advice: choose a --ctx-size and -ngl that fit
 # This returns 503 until the model is loaded.
 ready: /health
 alive: /health
-probe: '/v1/completions {"prompt": "Hi", "max_tokens": 1}'
+# Without the grammar, a token that is only part of a character gets status 500.
+probe: '/v1/completions {"prompt": "Hi", "max_tokens": 1, "grammar": "root ::= [a-z]+"}'

@@ -194,3 +194,22 @@ def test_clients_cannot_tell_ollama_from_its_endpoint(box, services):
         ollama("run", "chat", "Hello")
         assert "chat:latest" in ollama("ps") and "tuned:v2" in ollama("list") and "llama" in ollama("show", "chat")
         assert ollama("-v").startswith("ollama version is")
+
+
+def test_an_update_that_breaks_tools_stops(box, services):
+    """Without Jinja, llama-server passes its check and its probe, and answers each request with tools with 500."""
+    port, model = free_port(), box.folder / "tiny.gguf"
+    harness.run(*CLIENT, "model", model, env=CLIENT_ENV)
+    command = [SERVER, "-m", str(model), "-t", "1"]
+    tool = {"type": "function", "function": {"name": "f", "parameters": {"type": "object", "properties": {}}}}
+    body = json.dumps({"messages": [{"role": "user", "content": "Hi"}], "max_tokens": 1, "tools": [tool],
+                       "logit_bias": {str(LETTER_A): 100}}).encode()
+    chat = services.new()
+    old = chat.apply(command=command, replicas=2, slice="1g.10gb", listen=port).wait_ready(2)
+    until(lambda: request(port, "/v1/chat/completions", body).status == 200, "it accepts tools")
+    path, probe = chat.view()["spec"]["probe"].split(" ", 1)
+    assert {request(port, path, probe.encode()).status for _ in range(40)} == {200}, "whichever token the model draws"
+    chat.apply(command=[*command, "--no-jinja"], replicas=2, slice="1g.10gb", listen=port)
+    chat.wait(lambda view: request(port, "/v1/chat/completions", body) and view["update_stalled"], "the update has stopped")
+    assert {replica["job"] for replica in old} < {replica["job"] for replica in chat.replicas("ready")}
+    assert [replica["failures"] for replica in chat.replicas()] == [0] * 3
