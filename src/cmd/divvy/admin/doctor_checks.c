@@ -7,13 +7,13 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/location/id_prefix.h"
 #include "base/macros.h"
 #include "base/parse/shell_quote.h"
 #include "base/paths.h"
 #include "base/strv.h"
 #include "base/subprocess.h"
 #include "client/command/cluster_view.h"
-#include "base/location/id_prefix.h"
 #include "client/command/libexec.h"
 #include "client/rpc/personal_queue.h"
 #include "config/divvyd_config.h"
