@@ -15,7 +15,7 @@ from private_tmp import private_tmp
 CONTROL = pathlib.Path(os.environ.get("DIVVY_PEERS") or SOURCE / "build/peers", "bin/nvidia-cuda-mps-control")
 ANNA, BEN = 54321, 54322
 
-pytestmark = [pytest.mark.root, pytest.mark.slow]
+pytestmark = pytest.mark.root
 
 
 def test_a_users_daemon_leaves_cuda_working_in_other_jobs(box):
