@@ -18,7 +18,7 @@ ELSEWHERE = {
     "divvy kubernetes": "kubernetes/test_kubernetes_check.py",
     "divvy maintenance end --verify": "health/test_verify.py",
     "divvy queue --root": "admin/test_personal_queue.py",
-    "divvy run --chdir": "jobs/test_snapshots.py",
+    "divvy run --chdir": "../long/exhaustive/test_snapshot_results.py",
     "divvy run --keep-on-hangup": "jobs/test_resume.py",
     "divvy slurm conf": "slurm/test_slurm_diff.py",
     "divvy slurm": "slurm/test_slurm.py",
@@ -26,9 +26,9 @@ ELSEWHERE = {
     "divvy verify": "health/test_verify.py",
     "divvy web": "web/test_web_server.py",
     "export LD_LIBRARY_PATH": "admin/test_real_hosts.py",
-    "scancel --full": "../slurm/test_login.py",
-    "sinfo -R": "../slurm/test_outages.py",
-    "srun --jobid": "../slurm/test_login.py",
+    "scancel --full": "../long/slurm/test_login.py",
+    "sinfo -R": "../long/slurm/test_outages.py",
+    "srun --jobid": "../long/slurm/test_login.py",
 }
 # Text that is not meant to be typed as it stands, and the files that have it.
 NOT_SUGGESTED = {
