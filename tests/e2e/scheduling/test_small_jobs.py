@@ -46,7 +46,7 @@ def test_two_small_jobs_leave_the_large_gpus_to_a_large_job(box):
     small = [run_job(divvy, "--gpus", "1") for _ in range(2)]
     assert [job["addresses"] for job in small] == [["gpu2"], ["gpu3"]]
     assert run_job(divvy, "--gpu-mem", "60G")["addresses"] == ["gpu0"]
-    assert "size the smallest idle GPU that fits; --gpu-mem" in words_of(divvy, "show", small[0]["id"])
+    assert "size the smallest GPU that it could get; --gpu-mem" in words_of(divvy, "show", small[0]["id"])
 
 
 def test_a_file_without_the_key_gives_the_first_gpu_and_no_hint(box):
@@ -67,6 +67,18 @@ def test_only_a_terminal_is_told_how_small_the_gpu_may_be(box):
     assert run_job(divvy, "--gpus", "1", "--gpu-mem", "40G")["addresses"] == ["gpu0"]
 
 
+def test_show_offers_no_more_compute_to_a_slice_that_has_all_of_it(box):
+    divvy = start(box, "a30")
+    divvy.run("mode", "gpu0", "slices")
+    assert "size all of a GPU" in words_of(divvy, "show", run_job(divvy, "--gpu-mem", "20G")["id"])
+
+
+def test_show_explains_the_size_of_a_job_in_a_booking(box):
+    divvy = start(box, "h100-80gb-sxm")
+    divvy.run("book", "--gpus", "1", "--time", "10h")
+    assert "size the smallest free part of a GPU" in words_of(divvy, "show", run_job(divvy, "--gpu-mem", "8G")["id"])
+
+
 def test_a_server_with_one_size_needs_no_explanation(box):
     divvy = start(box, "a100-80gb:2")
     assert "may get" not in on_terminal(divvy, "submit", "--gpus", "1", *SLEEP)
@@ -81,7 +93,7 @@ def test_show_says_in_one_line_why_a_job_got_its_size_also_after_a_restart(box):
     divvy.kill()
     divvy.start()
     assert divvy.show(job)["size_reason"] == "half_gpu"
-    assert "half a GPU, as fewer than three were free; --gpus 1 gives more" in on_terminal(divvy, "show", job)
+    assert "half a GPU, as few of its model were free; --gpus gives whole ones" in on_terminal(divvy, "show", job)
 
 
 def test_why_says_that_work_outside_the_queue_keeps_a_gpu_whole(box):

@@ -6,6 +6,7 @@
 #include "core/plan/predict_inventory.h"
 #include "core/sched/blocked_capacity.h"
 #include "core/sched/bookings/booking_windows.h"
+#include "core/sched/sizing/size_choice.h"
 
 struct attempt {
     struct sched *s;
@@ -81,13 +82,15 @@ static bool try_limit(struct attempt *a, const struct entry *e, const struct tim
     struct place_rules rules =
         untimed_reservation_rules(a->s, overruns && a->s->reservation.entry != e);
     rules.reserved = confine(a, &w->kept.place, limit_us);
-    if (place_request(a->inv, &e->group->query->request, &rules, &d.place, &d.plan, NULL) !=
-        PLACE_NOW)
+    const struct request *r = &e->group->query->request;
+    if (place_request(a->inv, r, &rules, &d.place, &d.plan, NULL) != PLACE_NOW)
         return false;
     if (!within_limits(e, &d.place, overruns) || !node_suffices(a, e, w, &d.place, limit_us)) {
         sched_decision_done(&d);
         return false;
     }
+    if (r->kind == REQUEST_BY_SIZE) /* the booking has chosen the whole GPUs */
+        d.size_reason = size_choice_explain(&a->s->policy, a->inv, r, &d.place);
     *ret = (struct booked_start){ .decision = d, .limit_us = limit_us == INT64_MAX ? 0 : limit_us };
     return true;
 }

@@ -25,7 +25,7 @@ static enum size_reason of_request_by_size(const struct inventory_gpu *c, const 
     if (item->kind == ALLOCATION_SHARE)
         return SIZE_SHARE;
     if (item->kind == ALLOCATION_SLICE)
-        return SIZE_SMALLEST_SLICE;
+        return item->compute_ppm < PPM ? SIZE_SMALLEST_SLICE : SIZE_UNDIVIDED;
     return stays_whole_for_others(c, r) ? SIZE_OUTSIDE_WORK : SIZE_UNDIVIDED;
 }
 
