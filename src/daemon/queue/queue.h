@@ -96,6 +96,8 @@ const char *submit_warn_limits(const struct daemon *d, const struct job_spec *s)
 void submit_note_size(const struct daemon *d, uint64_t id, char **note);
 /* Names the smallest GPU that the job may get, if it states no size; or NULL. The caller frees it. */
 char *submit_size_hint(const struct daemon *d, uint64_t id);
+/* The same for a request. `who` is the subject of the sentence. */
+char *submit_size_hint_for(const struct daemon *d, const struct request *r, const char *who);
 /* Adds the first such hint to the response for a batch. */
 void submit_put_size_hint(const struct daemon *d, json_t *response);
 /* Adds a note if aftercorr pairs a task of job `id` with one that has other parameter values. */

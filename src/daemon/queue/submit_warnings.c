@@ -196,24 +196,38 @@ static bool takes_any_gpu(const struct request *r)
     return r->kind == REQUEST_GPUS && !states_size;
 }
 
-char *submit_size_hint(const struct daemon *d, uint64_t id)
+/* Lists the models that the request can get, the smallest first. */
+static size_t list_possible_models(const struct inventory *inv, const struct request *r,
+                                   const struct gpu_model **ret)
 {
-    const struct job *j = jobs_find(d, id);
+    struct request one = *r;
+    one.count = 1;
+    return place_list_gpu_types(inv, place_mixes_models(inv, r) ? &one : r, ret);
+}
+
+char *submit_size_hint_for(const struct daemon *d, const struct request *r, const char *who)
+{
     bool gets_smallest = d->config.smallest_gpu_first && !d->personal;
-    if (!gets_smallest || !j || !takes_any_gpu(&j->request))
+    if (!gets_smallest || !takes_any_gpu(r) || !gpus_have_snapshot(d))
         return NULL;
     const struct inventory *inv = gpus_cached_inventory(d);
     auto_free const struct gpu_model **models = mem_new((inv->gpu_count + 1) * sizeof(*models));
     if (gpu_models_matching(inv, "", models, 1) < 2)
         return NULL;
-    size_t count = place_list_gpu_types(inv, &j->request, models);
+    size_t count = list_possible_models(inv, r, models);
     if (!count || models[count - 1]->mem_bytes < models[0]->mem_bytes + HINT_DIFFERENCE_BYTES)
         return NULL;
     struct text t = TEXT_INIT;
-    text_add(&t, "this job may get a GPU of ");
+    text_addf(&t, "%s may get a GPU of ", who);
     text_add_size(&t, models[0]->mem_bytes);
     text_add(&t, "; for a larger one, add --gpu-mem SIZE");
     return text_take(&t);
+}
+
+char *submit_size_hint(const struct daemon *d, uint64_t id)
+{
+    const struct job *j = jobs_find(d, id);
+    return j ? submit_size_hint_for(d, &j->request, "this job") : NULL;
 }
 
 void submit_put_size_hint(const struct daemon *d, json_t *response)

@@ -14,6 +14,7 @@
 
 #include "core/messages/reason.h"
 #include "core/messages/timestamp.h"
+#include "daemon/queue/queue.h"
 #include "daemon/reconfig/outside_users.h"
 #include "daemon/users/users.h"
 #include "daemon/api/route.h"
@@ -65,6 +66,12 @@ static char *warn_of_mig(const struct service *s)
     return effect ? text_fmt("its replicas can enable MIG, and %s", effect) : NULL;
 }
 
+static char *warn_of_small_gpu(const struct service *s)
+{
+    struct request r = replica_attrs(s, &s->spec, 1).request;
+    return submit_size_hint_for(s->daemon, &r, "a replica");
+}
+
 static int respond(struct daemon *d, const struct route_call *c, struct service *s,
                    const struct err *failed)
 {
@@ -74,6 +81,7 @@ static int respond(struct daemon *d, const struct route_call *c, struct service 
     /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): success sets the service */
     if (!s->stopped) {
         add_warning(&warnings, replica_warn_whole_gpu(s));
+        add_warning(&warnings, warn_of_small_gpu(s));
         add_warning(&warnings, warn_of_mig(s));
         add_warning(&warnings, service_warn_turns(s));
         add_warning(&warnings, replica_warn_waking(s));

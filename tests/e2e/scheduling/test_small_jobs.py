@@ -67,6 +67,27 @@ def test_only_a_terminal_is_told_how_small_the_gpu_may_be(box):
     assert run_job(divvy, "--gpus", "1", "--gpu-mem", "40G")["addresses"] == ["gpu0"]
 
 
+def test_a_mix_of_models_and_a_service_are_told_the_size_too(box):
+    divvy = start(box, *MIXED)
+    assert HINT in on_terminal(divvy, "submit", "--hold", "--gpus", "3", *SLEEP)
+    serve = "--", "sh", "-c", "sleep 600", "{port}"
+    small = divvy.run("service", "start", "small", "--gpus", "1", *serve)
+    assert "a replica may get a GPU of 24.0 GiB; for a larger one, add --gpu-mem" in small.stderr
+    assert "may get" not in divvy.run("service", "start", "large", "--gpus", "1", "--gpu-mem", "40G", *serve).stderr
+    for name in "small", "large":
+        divvy.run("service", "remove", name)
+
+
+def test_a_personal_queue_ignores_the_key(box):
+    box.machine.up(*MIXED)
+    box.divvy.run("start")
+    file = box.divvy.root / "etc/divvy/divvy.yaml"
+    file.write_text(file.read_text() + "smallest_gpu_first: on\n")
+    box.divvy.run("reload")
+    assert "may get" not in on_terminal(box.divvy, "submit", "--gpus", "1", *SLEEP)
+    assert box.divvy.wait_state(1, "running")["addresses"] == ["gpu0"]
+
+
 def test_show_offers_no_more_compute_to_a_slice_that_has_all_of_it(box):
     divvy = start(box, "a30")
     divvy.run("mode", "gpu0", "slices")
