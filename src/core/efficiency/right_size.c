@@ -103,6 +103,22 @@ bool right_size_queue_has_whole_gpu(const struct inventory *inv)
     return false;
 }
 
+static uint64_t capacity_gib(const struct inventory_gpu *gpu)
+{
+    return sharing_capacity_bytes(&gpu->gpu) / GIB;
+}
+
+void right_size_add_whole_gpu(struct text *t, const struct inventory *inv,
+                              const struct inventory_gpu *gpu)
+{
+    bool has_smaller = false;
+    for (const struct inventory_gpu *c = inv->gpus; gpu && c < inv->gpus + inv->gpu_count; c++)
+        has_smaller |= c->pool == POOL_QUEUE && capacity_gib(c) < capacity_gib(gpu);
+    text_add(t, "--gpus 1");
+    if (has_smaller)
+        text_addf(t, " --gpu-mem %" PRIu64 "G", capacity_gib(gpu));
+}
+
 /* Rounded up to a tenth, apart from the rounding error of fractions in ppm. */
 static double slowdown_on(const struct measured_use *use, double fraction)
 {

@@ -64,6 +64,13 @@ bool right_size_queue_has_whole_gpu(const struct inventory *inv);
 void right_size_add_options(struct text *t, const struct request *r, const struct gpu_model *model,
                             const struct profile *p);
 
+/*
+ * Appends "--gpus 1" for a job that outgrew its share of this GPU, and the GPU's memory if the queue
+ * has a smaller one. `gpu` is NULL if it is gone.
+ */
+void right_size_add_whole_gpu(struct text *t, const struct inventory *inv,
+                              const struct inventory_gpu *gpu);
+
 /* Returns the factor by which a job runs longer at worst; 1 unless `fraction` is below 1. */
 double right_size_slowdown(double load, double fraction);
 /* The fraction that a slice has for this purpose: the smaller of compute and memory. */

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/location/id_prefix.h"
+#include "core/efficiency/right_size.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/notes/notes.h"
@@ -53,10 +54,13 @@ void oom_rerun_advise(const struct job *j)
     if (j->array_id || j->batch_id)
         text_addf(&t,
                   "to rerun the sweep's failures with more: divvy submit --again %s%" PRIu64
-                  " --sweep --failed --gpus 1",
+                  " --sweep --failed ",
                   id_prefix(""), job_sweep_id(&j->facts));
     else
-        text_addf(&t, "to rerun it with more: divvy submit --again %s%" PRIu64 " --gpus 1",
-                  id_prefix(""), j->id);
+        text_addf(&t, "to rerun it with more: divvy submit --again %s%" PRIu64 " ", id_prefix(""),
+                  j->id);
+    const struct inventory *inv = gpus_cached_inventory(j->daemon);
+    right_size_add_whole_gpu(&t, inv,
+                             inventory_gpu_by_uuid(inv, j->attempt->place.items[0].gpu_uuid));
     job_add_note(j, (struct job_note){ .text = t.buf });
 }

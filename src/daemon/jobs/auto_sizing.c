@@ -261,7 +261,8 @@ static void mark_maybe_short(struct job *j)
 {
     static const char text[] =
         "this task may have been short of GPU memory: --gpu-mem auto gave it part of a GPU, but "
-        "the tasks differ in size. Check its result, or run it again with --gpus 1";
+        "the tasks differ in size. Check its result, or run it again with --gpus 1, and with "
+        "--gpu-mem if the GPUs differ";
     j->auto_maybe_short = true;
     save_attrs(j);
     job_add_note(j, (struct job_note){ .text = text });

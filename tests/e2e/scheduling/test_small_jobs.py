@@ -1,5 +1,7 @@
 """With the file that divvy setup writes, small jobs leave room for each other, and large GPUs for large jobs."""
 
+import re
+
 import pytest
 
 import harness
@@ -86,6 +88,19 @@ def test_a_personal_queue_ignores_the_key(box):
     box.divvy.run("reload")
     assert "may get" not in on_terminal(box.divvy, "submit", "--gpus", "1", *SLEEP)
     assert box.divvy.wait_state(1, "running")["addresses"] == ["gpu0"]
+
+
+def test_the_advice_after_too_small_a_share_leads_to_no_smaller_gpu(box):
+    divvy = start(box, "l40s", "rtx4090")
+    divvy.run("mode", "gpu0", "shared")
+    script = '[ -z "$DIVVY_GPU_MEM_BYTES" ] || { echo "CUDA out of memory"; exit 1; }'
+    job = divvy.submit("--gpu-mem", "30G", "--", "sh", "-c", script)
+    advice = re.compile(r"divvy submit (--again \d+ --gpus 1[^\n]*)")
+    (in_note,) = set(advice.findall(divvy.run("wait", job, check=False).stderr))
+    why = divvy.run("why", job, check=False)
+    assert advice.findall(why.stdout + why.stderr) == [in_note] * 2, "the diagnosis and the note agree"
+    again = divvy.wait(divvy.submit(*in_note.split()))
+    assert (again["state"], again["addresses"]) == ("completed", ["gpu0"])
 
 
 def test_show_offers_no_more_compute_to_a_slice_that_has_all_of_it(box):

@@ -11,7 +11,7 @@ from harness import until
 ON = "oom_rerun: on\n"
 ANNA = 23471
 PROGRAM = (sys.executable, Path(__file__).with_name("pool_program.py"))
-NOTICE = "started again on a whole GPU. Next time, request --gpus 1"
+NOTICE = "started again on a whole GPU. Next time, request a larger --gpu-mem"
 SHARE = ("--gpu-mem", "7G")
 
 

@@ -6,6 +6,7 @@
 #include "base/location/id_prefix.h"
 #include "client/command/job_output.h"
 #include "client/render/table.h"
+#include "core/efficiency/right_size.h"
 #include "core/job/unmanaged_session.h"
 #include "core/output/log_error.h"
 #include "core/sharing/oom_message.h"
@@ -97,8 +98,11 @@ static char *larger_request(const struct facts *f, const struct job_view *job)
     const struct inventory_gpu *gpu = inventory_gpu_by_uuid(&f->inv, held->gpu_uuid);
     if (!gpu || job->place.count > 1)
         return NULL;
-    if (held->kind == ALLOCATION_SHARE)
-        return text_dup("--gpus 1"); /* as in the job's note */
+    if (held->kind == ALLOCATION_SHARE) { /* as in the job's note */
+        struct text whole = TEXT_INIT;
+        right_size_add_whole_gpu(&whole, &f->inv, gpu);
+        return text_take(&whole);
+    }
     double had_gib = (double)gpu->gpu.mem_total_bytes / GIB * held->mem_ppm / PPM;
     unsigned gib = command_larger_request_gib(f, had_gib);
     return gib ? text_fmt("--gpu-mem %uG", gib) : NULL;

@@ -106,11 +106,11 @@ const char *job_rerun_notice(const struct job *j)
 {
     if (job_share_is_replaced(j))
         return "this job ran out of memory in its GPU share, so it was started again on a whole "
-               "GPU. Next time, request --gpus 1 or a larger --gpu-mem. Check the "
-               "results: " FILES_REMAIN;
+               "GPU. Next time, request a larger --gpu-mem. Check the results: " FILES_REMAIN;
     if (j->auto_rerun && j->request.auto_mem)
         return "the size from --gpu-mem auto was too small; running again on a whole GPU. Next "
-               "time, request --gpus 1. Check the results: " FILES_REMAIN;
+               "time, request --gpus 1, with --gpu-mem if the GPUs differ. Check the "
+               "results: " FILES_REMAIN;
     return NULL;
 }
 
