@@ -46,13 +46,15 @@ static bool add_sample(unsigned *sum, const char *rest, size_t len)
     return end != value && strchr(" \t\r", *end) && add_count(sum, count);
 }
 
-static bool add_metric(unsigned *sum, const char *page, const char *name)
+/* Adds the samples whose line has `label`. */
+static bool add_metric(unsigned *sum, const char *page, const char *name, const char *label)
 {
     bool found = false;
     size_t name_len = strlen(name);
     for (const char *line = page; *line; line += strspn(line, "\n")) {
         size_t len = strcspn(line, "\n");
-        if (len > name_len && text_starts(line, name) && strchr("{ ", line[name_len])) {
+        bool has_name = len > name_len && text_starts(line, name) && strchr("{ ", line[name_len]);
+        if (has_name && memmem(line, len, label, strlen(label))) {
             if (!add_sample(sum, line + name_len, len - name_len))
                 return false;
             found = true;
@@ -62,10 +64,23 @@ static bool add_metric(unsigned *sum, const char *page, const char *name)
     return found;
 }
 
+static bool has_adapters(const char *page)
+{
+    return strstr(page, "\nvllm:lora_requests_info{") && !strstr(page, "max_lora=\"0\"");
+}
+
+/*
+ * A request that waits for its LoRA adapter does not show that the server is full. Without adapters
+ * all count, because vLLM calls each request with a JSON schema deferred until it runs.
+ */
 static bool parse_vllm(const char *page, struct load_report *report)
 {
-    return add_metric(&report->running, page, "vllm:num_requests_running") &&
-           add_metric(&report->waiting, page, "vllm:num_requests_waiting");
+    if (!add_metric(&report->running, page, "vllm:num_requests_running", ""))
+        return false;
+    if (has_adapters(page))
+        return add_metric(&report->waiting, page, "vllm:num_requests_waiting_by_reason",
+                          "reason=\"capacity\"");
+    return add_metric(&report->waiting, page, "vllm:num_requests_waiting", "");
 }
 
 static const struct {

@@ -72,6 +72,23 @@ static void the_counts_of_vllms_engines_are_added(void **state)
     assert_no_report(LOAD_VLLM, pages, ARRAY_LEN(pages));
 }
 
+#define COUNTS RUNNING "{} 3\n" WAITING "{} 9\n"
+#define REASONS                                                                                    \
+    WAITING "_by_reason{engine=\"0\",reason=\"capacity\"} 2.0\n" WAITING                           \
+            "_by_reason{engine=\"0\",reason=\"deferred\"} 7.0\n"
+#define ADAPTERS(max) "vllm:lora_requests_info{max_lora=\"" max "\"} 1.78e+09\n"
+
+static void requests_that_wait_for_an_adapter_do_not_count(void **state)
+{
+    (void)state;
+    const struct load_report all = { .running = 3, .waiting = 9 };
+    assert_report(LOAD_VLLM, COUNTS REASONS, all);
+    assert_report(LOAD_VLLM, COUNTS ADAPTERS("0"), all);
+    assert_report(LOAD_VLLM, COUNTS REASONS ADAPTERS("1"),
+                  (struct load_report){ .running = 3, .waiting = 2 });
+    assert_no_report(LOAD_VLLM, (const char *[]){ COUNTS ADAPTERS("1") }, 1);
+}
+
 static void the_counts_of_sglangs_ranks_are_added(void **state)
 {
     (void)state;
@@ -93,6 +110,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(llama_states_its_slots_at_the_top_level),
         cmocka_unit_test(the_counts_of_vllms_engines_are_added),
+        cmocka_unit_test(requests_that_wait_for_an_adapter_do_not_count),
         cmocka_unit_test(the_counts_of_sglangs_ranks_are_added),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
