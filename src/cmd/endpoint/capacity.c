@@ -69,6 +69,7 @@ static void count_served(struct capacity *c, int64_t second)
 void capacity_release(struct capacity *c, enum capacity_ending ending, int64_t now_us)
 {
     c->open--;
+    c->released = true;
     if (ending == CAPACITY_SERVED)
         count_served(c, now_us / CLOCK_SECOND);
     if (ending == CAPACITY_BROKEN && c->reports) {
@@ -79,11 +80,22 @@ void capacity_release(struct capacity *c, enum capacity_ending ending, int64_t n
 
 /* ---- reports ---- */
 
+/*
+ * The server counts each prompt and each choice of a request, so the same share of the open requests
+ * runs. The floor is for counts that belong to clients who bypass the endpoint.
+ */
+static unsigned running_requests(const struct capacity *c, const struct load_report *report)
+{
+    uint64_t counted = report->running + report->waiting;
+    uint64_t share = ((uint64_t)c->open * report->running + counted - 1) / counted;
+    return (unsigned)MIN_OF(report->running, MAX_OF(share, FIRST_LIMIT));
+}
+
 static unsigned runs_by_queue(const struct capacity *c, const struct load_report *report)
 {
     /* An open request that the server does not count, as while it fetches an image, has no place. */
     if (report->waiting)
-        return MAX_OF(report->running, c->open - MIN_OF(c->open, report->waiting));
+        return MAX_OF(running_requests(c, report), c->open - MIN_OF(c->open, report->waiting));
     if (c->has_queued)
         return c->open + c->open / CAREFUL_STEP_DIVISOR;
     return MAX_OF(c->open + MIN_OF(c->open, STEP_MAX), FIRST_LIMIT);
@@ -101,7 +113,10 @@ static void take_report(struct capacity *c, const struct load_report *report, in
 {
     bool continues = has_current_report(c, now_us);
     if (!continues || is_news(c, report, now_us)) {
-        c->has_queued = report->waiting || (c->has_queued && continues);
+        /* A queue that goes although no request has ended was for a prefill or a grammar. */
+        bool was_passing = c->last.waiting && !c->released;
+        c->has_queued = report->waiting || (c->has_queued && continues && !was_passing);
+        c->released = c->released && report->waiting && c->last.waiting;
         c->runs = report->slots ? report->slots : runs_by_queue(c, report);
         c->last = *report;
         c->changed_us = now_us;

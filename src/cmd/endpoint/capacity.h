@@ -30,6 +30,7 @@ struct capacity {
     struct load_report last;
     unsigned runs;
     bool has_queued; /* the growing limit has reached what the server can run */
+    bool released;   /* a request has left since the server first reported its present queue */
     int64_t changed_us, valid_until_us, unlimited_until_us;
     int64_t broken_us; /* when a connection broke; 0: the server has reported since */
     bool asking, refused;

@@ -111,11 +111,51 @@ static void requests_that_the_server_does_not_count_have_no_place(void **state)
     assert_int_equal(fill(&c, AT(0)), 18);
 }
 
+static void a_request_with_several_choices_takes_several_places(void **state)
+{
+    (void)state;
+    for (unsigned choices = 2; choices <= 32; choices *= 2) {
+        struct capacity c = asked_vllm();
+        for (int second = 0; second < 30; second++) {
+            unsigned running = MIN_OF(c.open * choices, 256u);
+            reply_counts(&c, running, c.open * choices - running, AT(1000 * second));
+            c.open -= running / choices;
+            (void)fill(&c, AT(1000 * second));
+        }
+        assert_int_equal(c.open, 256 / choices + 1);
+    }
+}
+
+static void clients_that_bypass_the_endpoint_leave_it_some_places(void **state)
+{
+    (void)state;
+    struct capacity c = asked_vllm();
+    reply_counts(&c, 30, 500, AT(0));
+    assert_int_equal(fill(&c, AT(0)), 9);
+}
+
+static void only_a_queue_that_needed_a_free_place_slows_the_growth(void **state)
+{
+    (void)state;
+    for (int ends = 0; ends <= 1; ends++) {
+        struct capacity c = asked_vllm();
+        c.open = 32;
+        reply_counts(&c, 31, 1, AT(0));
+        if (ends)
+            capacity_release(&c, CAPACITY_UNSERVED, AT(500));
+        assert_int_equal(fill(&c, AT(500)), 32);
+        reply_counts(&c, 32, 0, AT(1000));
+        assert_int_equal(fill(&c, AT(1000)), ends ? 37 : 65);
+    }
+}
+
 static void counts_expire_but_not_during_a_question(void **state)
 {
     (void)state;
     struct capacity c = asked_vllm();
+    c.open = 31;
     reply_counts(&c, 30, 1, AT(0));
+    c.open = 0;
     assert_int_equal(fill(&c, AT(0)), 31);
     assert_false(capacity_is_known(&c, AT(4000)));
     assert_non_null(capacity_begin_question(&c, AT(1000)));
@@ -199,6 +239,9 @@ int main(void)
         cmocka_unit_test(a_limit_without_slots_settles_at_what_the_server_runs),
         cmocka_unit_test(unchanged_counts_raise_the_limit_once_a_second),
         cmocka_unit_test(requests_that_the_server_does_not_count_have_no_place),
+        cmocka_unit_test(a_request_with_several_choices_takes_several_places),
+        cmocka_unit_test(clients_that_bypass_the_endpoint_leave_it_some_places),
+        cmocka_unit_test(only_a_queue_that_needed_a_free_place_slows_the_growth),
         cmocka_unit_test(counts_expire_but_not_during_a_question),
         cmocka_unit_test(a_server_without_a_report_has_no_limit),
         cmocka_unit_test(a_wrong_key_does_not_lift_the_limit_for_long),
