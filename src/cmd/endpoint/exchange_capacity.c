@@ -22,8 +22,10 @@ static void ask(struct exchanges *x, struct balancer_replica *r, const char *cre
 
 void exchanges_ask_capacity(struct exchanges *x, const struct exchange *held)
 {
-    for (size_t i = 0; i < x->balancer.count; i++)
-        ask(x, &x->balancer.replicas[i], held->probe_fields);
+    for (size_t i = 0; i < x->balancer.count; i++) {
+        struct balancer_replica *r = &x->balancer.replicas[i];
+        ask(x, r, r->probe.credentials ? r->probe.credentials : held->probe_fields);
+    }
 }
 
 void exchange_end_question(struct exchange *c)

@@ -157,7 +157,10 @@ bool exchange_pass_to_draining(struct exchange *c);
 
 /* ---- exchange_capacity.c: asking replicas how many requests they run ---- */
 
-/* Asks those that are due, with the credentials of `held`, because a server may have its own key. */
+/*
+ * Asks those that are due. A server may have its own key, so the question has credentials that it
+ * has accepted, or else those of `held`.
+ */
 void exchanges_ask_capacity(struct exchanges *x, const struct exchange *held);
 /* For such a question: when it leaves RELAYING, and on each tick before that. */
 void exchange_end_question(struct exchange *c);

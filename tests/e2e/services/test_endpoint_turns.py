@@ -20,6 +20,7 @@ pytest_plugins = ["endpoint_program"]
 TWO_SLOTS = {"/props": '{"total_slots": 2}'}
 ONE_SLOT = {"/props": '{"total_slots": 1}'}
 SILENT = object()  # the page is never answered
+WRONG_KEY = "Authorization: Bearer revoked\r\n"  # it gets no page
 
 
 class Server(Replica):
@@ -30,7 +31,7 @@ class Server(Replica):
         self.pages, self.open, self.questions, self.unanswered = pages, [], [], []
 
     def answer(self, peer, head):
-        page = self.pages.get(head.split()[1].decode())
+        page = None if WRONG_KEY.encode() in head else self.pages.get(head.split()[1].decode())
         if page is SILENT:
             self.unanswered.append((peer, head))
             return
@@ -199,6 +200,17 @@ def test_a_server_without_slots_is_asked_for_its_queue_with_the_clients_key(endp
     site.send("batch", 12, "Authorization: Bearer its-own\r\n")
     assert site.counts() == [5]
     assert all(b"\r\nAuthorization: Bearer its-own\r\n" in head for head in site.servers[0].questions)
+
+
+def test_a_waiting_request_with_a_wrong_key_does_not_lift_the_limit(endpoint):
+    site = Site(endpoint, TWO_SLOTS)
+    site.send_as("batch", 20)
+    site.finish_one()
+    site.send("stranger", 1, WRONG_KEY)
+    for _ in range(8):
+        endpoint.pass_time(1)
+        site.settle()
+    assert site.counts() == [3]
 
 
 @pytest.mark.parametrize(
