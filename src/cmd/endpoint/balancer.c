@@ -81,8 +81,9 @@ bool balancer_is_failing(const struct balancer_replica *r)
 
 static bool is_avoided(const struct balancer_replica *r, const struct balancer_request *request)
 {
+    bool tests = request->tests && !(request->spares_model && r->inference_failed);
     return balancer_is_failing(r) &&
-           (!request->tests || request->now_us - r->avoided_since_us < r->avoided_for_us);
+           (!tests || request->now_us - r->avoided_since_us < r->avoided_for_us);
 }
 
 /* A silent replica may only be busy. It is worse than a failing one once a client has given up. */
@@ -242,6 +243,7 @@ int balancer_connect_to(struct balancer *b, uint64_t serial)
 static void end_failures(struct balancer_replica *r)
 {
     r->failures = 0;
+    r->inference_failed = false;
     failure_probe_acquit(&r->probe);
 }
 

@@ -36,6 +36,7 @@ struct balancer_replica {
     int64_t failed_us;      /* the last of them */
     uint64_t failed_client; /* who sent them all; 0: several clients */
     bool only_full;         /* all of them got 503 */
+    bool inference_failed;  /* one of them asked for inference; set by the caller */
     uint32_t served_total, failed_total;
     struct failure_probe probe;
     struct silence silence;
@@ -58,8 +59,9 @@ struct balancer_request {
     struct conversation conversation; /* all zeros if there is a `client` */
     bool tests; /* it will have an outcome, so it may go to a replica whose trial is due */
     bool has_body;
-    bool takes_turns; /* it waits while the best replica is full */
-    bool exact;       /* `ret_serial` must be right even while divvyd is changing the links */
+    bool spares_model; /* so it is no trial after a failed inference */
+    bool takes_turns;  /* it waits while the best replica is full */
+    bool exact;        /* `ret_serial` must be right even while divvyd is changing the links */
 };
 
 /* Starts as all zeros. */

@@ -89,6 +89,17 @@ bool exchange_has_failed(const struct exchange *c)
     return c->replica_failed || (status >= 500 && status != 501 && status != 503);
 }
 
+/*
+ * A server whose model fails still answers a front end that polls it, or counts tokens. Where clients
+ * ask for inference, that neither vouches for a new replica nor makes up for a failed inference.
+ */
+static bool success_proves_nothing(const struct exchange *c)
+{
+    const struct balancer_replica *r = balancer_find(&c->x->balancer, c->serial);
+    return request_spares_model(&c->request) &&
+           (r->failures ? r->inference_failed : c->x->has_inferred);
+}
+
 /* A broken server may still pass its health checks, reject bad requests, and lack a feature (501). */
 static enum balancer_outcome outcome_of(const struct exchange *c)
 {
@@ -99,7 +110,7 @@ static enum balancer_outcome outcome_of(const struct exchange *c)
         return BALANCER_FAILED;
     if (status == 503)
         return BALANCER_FULL;
-    if (status <= 100 || status >= 400)
+    if (status <= 100 || status >= 400 || success_proves_nothing(c))
         return BALANCER_UNKNOWN;
     return c->request.has_body ? BALANCER_SERVED_BODY : BALANCER_SERVED;
 }
@@ -114,10 +125,11 @@ void exchange_enter(struct exchange *c, enum stage stage)
         exchange_end_turn(c);
         if (c->asks_capacity)
             exchange_end_question(c);
-        balancer_release(&c->x->balancer, c->serial, c->session, outcome_of(c), c->x->now_us);
-        exchange_note_outcome(c, outcome_of(c));
-        bool unserved = outcome_of(c) == BALANCER_FAILED || outcome_of(c) == BALANCER_FULL ||
-                        c->response.status == 429;
+        enum balancer_outcome outcome = outcome_of(c);
+        balancer_release(&c->x->balancer, c->serial, c->session, outcome, c->x->now_us);
+        exchange_note_outcome(c, outcome);
+        bool unserved =
+            outcome == BALANCER_FAILED || outcome == BALANCER_FULL || c->response.status == 429;
         balancer_release_conversation(&c->x->balancer, &c->conversation.found, unserved,
                                       c->x->now_us);
     }

@@ -75,6 +75,7 @@ struct exchanges {
     char *check_copies[ENDPOINT_CHECKS]; /* whole responses; NULL: none */
     unsigned fetches;
     bool had_replica;
+    bool has_inferred;       /* a replica has served a request for inference */
     int64_t spread_until_us; /* after a wake, held requests may wait for further replicas */
     unsigned share;          /* until then, the open requests for each replica */
     int64_t used_us;         /* when the last request ended that the server did not reject */

@@ -26,6 +26,7 @@ int exchange_connect(struct exchange *c)
                                         .client = c->x->args.affinity ? c->session : 0,
                                         .conversation = c->conversation.found,
                                         .has_body = c->request.has_body,
+                                        .spares_model = request_spares_model(&c->request),
                                         .takes_turns = c->user != NULL,
                                         .tests = c->request.kind == REQUEST_ORDINARY,
                                         .exact = c->x->args.model && c->request.has_body };

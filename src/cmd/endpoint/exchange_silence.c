@@ -191,6 +191,10 @@ void exchange_note_outcome(struct exchange *c, enum balancer_outcome outcome)
 {
     struct balancer_replica *r = balancer_find(&c->x->balancer, c->serial);
     bool failed = exchange_has_failed(c) && balancer_is_failing(r);
+    if (c->request.infers && outcome == BALANCER_FAILED)
+        r->inference_failed = true;
+    if (c->request.infers && outcome == BALANCER_SERVED_BODY)
+        c->x->has_inferred = true;
     if (c->trial == TRIAL_FAILURES)
         failure_probe_end(&r->probe, failed ? PROBE_FAILED : PROBE_NOT_FAILED, c->x->now_us);
     else if (outcome == BALANCER_SERVED_BODY && c->request.generates)

@@ -154,6 +154,11 @@ static bool is_inference_path(const char *target)
     return is_generation_path(target) || path_has_end(target, ends, ARRAY_LEN(ends));
 }
 
+bool request_spares_model(const struct request *request)
+{
+    return !request->has_body || request->auxiliary;
+}
+
 static bool connection_names(const struct request_head *head, const char *word)
 {
     for (size_t i = 0; i < head->field_count; i++)

@@ -71,6 +71,9 @@ unsigned request_head_check(const struct request_head *head, struct request *ret
 /* The value of the first field of this name, or NULL. */
 const char *request_head_field(const struct request_head *head, const char *name);
 
+/* It has no body, or is auxiliary, so a server answers it even if its model is broken. */
+bool request_spares_model(const struct request *request);
+
 /* The kind of a request that only reads this target. Never REQUEST_CHECK. */
 enum request_kind request_kind_of(const char *target);
 

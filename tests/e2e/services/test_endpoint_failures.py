@@ -6,7 +6,7 @@ import select
 import pytest
 
 from endpoint_port import post, take
-from endpoint_program import OK, link_replicas
+from endpoint_program import OK, accept_at_any, get, link_replicas
 
 pytest_plugins = ["endpoint_program"]
 
@@ -98,3 +98,32 @@ def test_the_probe_names_only_a_model_that_has_generated(endpoint, replica):
         relay(endpoint, replica, 500, "too-large")
     probe = next_probe(endpoint, replica)
     assert json.loads(probe.body) == {"model": "fits"} and b"Api-Key: of-fits" in probe.sent_head
+
+
+@pytest.mark.parametrize(
+    "poll", [get("/api/ps"), post(b"{}", "", "/v1/messages/count_tokens")], ids=["polling", "counting tokens"]
+)
+def test_requests_without_the_model_do_not_hide_failed_inference(endpoint, replica, poll):
+    for status in 200, 500, 500, 500:
+        client = endpoint.client(poll)
+        take(replica)[0].send(OK)
+        assert client.rest().endswith(b"ok")
+        relay(endpoint, replica, status)
+    answer(next_probe(endpoint, replica), 500)
+    endpoint.wait(failing=count(3), probe_failures=count(1), served=count(2))
+
+
+def test_polling_is_no_trial_of_a_replica_whose_inference_fails(endpoint):
+    broken, working = replicas = link_replicas(endpoint, 2)
+
+    def replica_for(request):
+        client = endpoint.client(request)
+        replica, peer, head = accept_at_any(replicas)
+        peer.send(response(500 if replica is broken and head.startswith(b"POST") else 200))
+        client.rest()
+        return replica
+
+    assert [replica_for(post(b"{}", "")) for _ in range(6)].count(broken) == 3
+    endpoint.pass_time(11)
+    assert [replica_for(get("/props")) for _ in range(3)] == [working] * 3
+    assert replica_for(post(b"{}", "")) is broken
