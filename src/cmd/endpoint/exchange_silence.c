@@ -173,10 +173,17 @@ static void write_probe(const struct exchanges *x, const char *credentials, cons
               (int)(json - path), path, credentials ? credentials : "", strlen(body), body);
 }
 
+/* With an embedding model, llama.cpp answers 500 to any completion, and to an input that is too long. */
+static bool probe_suits(const struct exchanges *x, const struct failure_probe *p)
+{
+    if (strstr(x->control.probe, MODEL) && !p->model)
+        return false;
+    return p->generates || !p->embeds || !request_path_generates(x->control.probe);
+}
+
 static void judge_failures(struct exchanges *x, struct balancer_replica *r)
 {
-    bool lacks_model = strstr(x->control.probe, MODEL) && !r->probe.model;
-    bool can_probe = has_probe(x) && !lacks_model && stays(x, r);
+    bool can_probe = has_probe(x) && probe_suits(x, &r->probe) && stays(x, r);
     if (!balancer_is_failing(r) || !can_probe || !failure_probe_begin(&r->probe, x->now_us))
         return;
     struct exchange *c = new_trial(x, TRIAL_FAILURES);
@@ -187,14 +194,20 @@ static void judge_failures(struct exchanges *x, struct balancer_replica *r)
     exchange_close(c);
 }
 
+static void note_inference(struct exchange *c, struct balancer_replica *r, bool served)
+{
+    c->x->has_inferred = c->x->has_inferred || served;
+    r->inference_failed = !served;
+    r->probe.generates = r->probe.generates || (served && c->request.generates);
+    r->probe.embeds = r->probe.embeds || !c->request.generates;
+}
+
 void exchange_note_outcome(struct exchange *c, enum balancer_outcome outcome)
 {
     struct balancer_replica *r = balancer_find(&c->x->balancer, c->serial);
     bool failed = exchange_has_failed(c) && balancer_is_failing(r);
-    if (c->request.infers && outcome == BALANCER_FAILED)
-        r->inference_failed = true;
-    if (c->request.infers && outcome == BALANCER_SERVED_BODY)
-        c->x->has_inferred = true;
+    if (c->request.infers && (outcome == BALANCER_SERVED_BODY || outcome == BALANCER_FAILED))
+        note_inference(c, r, outcome == BALANCER_SERVED_BODY);
     if (c->trial == TRIAL_FAILURES)
         failure_probe_end(&r->probe, failed ? PROBE_FAILED : PROBE_NOT_FAILED, c->x->now_us);
     else if (outcome == BALANCER_SERVED_BODY && c->request.generates)

@@ -19,6 +19,7 @@ struct failure_probe {
     bool wanted;               /* set by the caller: a request has failed since the last probe */
     unsigned failures;         /* probes in a row */
     char *credentials, *model; /* for the next probe; may be NULL */
+    bool embeds, generates;    /* set by the caller: what its clients have used the replica for */
     /* private */
     bool open;
     int64_t next_us;

@@ -126,7 +126,7 @@ enum request_kind request_kind_of(const char *target)
 /* By the end of the path, because servers have these under several prefixes. */
 static bool path_has_end(const char *target, const char *const *ends, size_t count)
 {
-    size_t len = strcspn(target, "?");
+    size_t len = strcspn(target, "? ");
     for (size_t i = 0; i < count; i++)
         if (len >= strlen(ends[i]) && text_starts(target + len - strlen(ends[i]), ends[i]))
             return true;
@@ -140,7 +140,7 @@ static bool is_chat_path(const char *target)
     return path_has_end(target, ends, ARRAY_LEN(ends));
 }
 
-static bool is_generation_path(const char *target)
+bool request_path_generates(const char *target)
 {
     static const char *const ends[] = { "/completions", "/completion", "/generate", "/infill" };
     return is_chat_path(target) || path_has_end(target, ends, ARRAY_LEN(ends));
@@ -151,7 +151,7 @@ static bool is_inference_path(const char *target)
     static const char *const ends[] = { "/embeddings",     "/embedding",   "/embed",    "/rerank",
                                         "/reranking",      "/score",       "/classify", "/pooling",
                                         "/transcriptions", "/translations" };
-    return is_generation_path(target) || path_has_end(target, ends, ARRAY_LEN(ends));
+    return request_path_generates(target) || path_has_end(target, ends, ARRAY_LEN(ends));
 }
 
 bool request_spares_model(const struct request *request)
@@ -265,7 +265,7 @@ unsigned request_head_check(const struct request_head *head, struct request *ret
     request.auxiliary = strstr(head->target, "tokenize") || strstr(head->target, "/count_tokens") ||
                         text_starts(head->target, "/api/show");
     request.chat = request.has_body && is_chat_path(head->target);
-    request.generates = request.has_body && is_generation_path(head->target);
+    request.generates = request.has_body && request_path_generates(head->target);
     request.infers = request.has_body && is_inference_path(head->target);
     request.upgrade = !request.has_body && wants_upgrade(head);
     request.only_reads = !request.has_body && !request.upgrade &&

@@ -71,6 +71,8 @@ unsigned request_head_check(const struct request_head *head, struct request *ret
 /* The value of the first field of this name, or NULL. */
 const char *request_head_field(const struct request_head *head, const char *name);
 
+/* As `generates`. The path may be followed by a query or a space. */
+bool request_path_generates(const char *target);
 /* It has no body, or is auxiliary, so a server answers it even if its model is broken. */
 bool request_spares_model(const struct request *request);
 

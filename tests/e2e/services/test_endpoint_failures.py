@@ -127,3 +127,11 @@ def test_polling_is_no_trial_of_a_replica_whose_inference_fails(endpoint):
     endpoint.pass_time(11)
     assert [replica_for(get("/props")) for _ in range(3)] == [working] * 3
     assert replica_for(post(b"{}", "")) is broken
+
+
+@pytest.mark.parametrize("probe, is_sent", [(PROBE, False), ('/v1/embeddings {"input": "Hi"}', True)])
+def test_a_replica_that_only_embeds_is_not_probed_with_a_completion(endpoint, replica, probe, is_sent):
+    endpoint.control(probe=probe)
+    for status in 200, 500, 500, 500:
+        relay(endpoint, replica, status, path="/v1/embeddings")
+    assert bool(next_probe(endpoint, replica)) == is_sent
