@@ -79,11 +79,15 @@ bool balancer_is_failing(const struct balancer_replica *r)
     return r->failures >= FAILING_AFTER;
 }
 
+static bool tests(const struct balancer_request *request, const struct balancer_replica *r)
+{
+    return request->tests && !(request->spares_model && r->inference_failed);
+}
+
 static bool is_avoided(const struct balancer_replica *r, const struct balancer_request *request)
 {
-    bool tests = request->tests && !(request->spares_model && r->inference_failed);
     return balancer_is_failing(r) &&
-           (!tests || request->now_us - r->avoided_since_us < r->avoided_for_us);
+           (!tests(request, r) || request->now_us - r->avoided_since_us < r->avoided_for_us);
 }
 
 /* A silent replica may only be busy. It is worse than a failing one once a client has given up. */
@@ -180,6 +184,33 @@ static struct balancer_replica *choose_with_cache(const struct balancer *b,
     return best && is_worth_its_cache(r, best, request) ? r : best;
 }
 
+/* It has failed this sender's last two requests, and no other replica has had one for comparison. */
+static bool awaits_comparison(const struct balancer_replica *r,
+                              const struct balancer_request *request)
+{
+    if (r->failures != FAILING_AFTER - 1 || r->compared)
+        return false;
+    return r->failed_client == request->sender && tests(request, r);
+}
+
+/* The oldest replica, which during an update has the old version, if the request is to be that one. */
+static struct balancer_replica *choose_for_comparison(const struct balancer *b,
+                                                      const struct balancer_request *request,
+                                                      uint64_t turn,
+                                                      struct balancer_replica *chosen)
+{
+    struct balancer_replica *oldest = chosen;
+    if (request->client || !awaits_comparison(chosen, request))
+        return chosen;
+    for (struct balancer_replica *r = b->replicas; r < b->replicas + b->count; r++) {
+        bool is_usable = r->link && r->last_turn <= turn && !penalty(r, request);
+        if (is_usable && r->serial < oldest->serial)
+            oldest = r;
+    }
+    chosen->compared = true;
+    return oldest;
+}
+
 /* A Unix socket connects at once or not at all. */
 static int connect_socket(const char *path)
 {
@@ -206,6 +237,7 @@ int balancer_connect(struct balancer *b, const struct balancer_request *request,
     for (struct balancer_replica *r; (r = choose_with_cache(b, request, turn, cached));) {
         if (is_full(choose(b, request, turn), request)) /* else a follow-up may go to a full one */
             return -EBUSY;
+        r = choose_for_comparison(b, request, turn, r);
         r->last_turn = ++b->turn;
         auto_free char *path = servicedir_link_path(".", r->link);
         int fd = connect_socket(path);
@@ -243,7 +275,7 @@ int balancer_connect_to(struct balancer *b, uint64_t serial)
 static void end_failures(struct balancer_replica *r)
 {
     r->failures = 0;
-    r->inference_failed = false;
+    r->inference_failed = r->compared = false;
     failure_probe_acquit(&r->probe);
 }
 

@@ -4,6 +4,7 @@
  * It gets as many as its server runs, plus those that end in half a second, so that short requests
  * leave no gaps. llama.cpp states that number. vLLM and SGLang run what fits into their cache, so
  * the limit grows until some requests wait in the server, and then follows the number that run.
+ * No place is kept free for a chat, because that slows a lone batch.
  *
  * The server is asked only while it is full, and until it has answered it counts as running one
  * request. One that has no report, or gives none for 5 seconds, has no limit for a while.

@@ -6,7 +6,7 @@ import select
 import pytest
 
 from endpoint_port import post, take
-from endpoint_program import OK, accept_at_any, get, link_replicas
+from endpoint_program import OK, Replica, accept_at_any, get, link, link_replicas
 
 pytest_plugins = ["endpoint_program"]
 
@@ -135,3 +135,21 @@ def test_a_replica_that_only_embeds_is_not_probed_with_a_completion(endpoint, re
     for status in 200, 500, 500, 500:
         relay(endpoint, replica, status, path="/v1/embeddings")
     assert bool(next_probe(endpoint, replica)) == is_sent
+
+
+def test_a_repeated_request_reaches_the_oldest_replica_although_that_is_busier(endpoint):
+    old, other, new = replicas = [Replica(endpoint, serial) for serial in (1, 2, 3)]
+    link(endpoint, old, other)
+
+    def send():
+        client = endpoint.client(post(b"{}", "", "/a"))
+        return client, *accept_at_any(replicas)[:2]
+
+    def fail(client, replica, peer):
+        peer.send(response(500))
+        client.rest()
+        return replica
+
+    assert {send()[1] for _ in range(2)} == {old, other}
+    link(endpoint, *replicas)
+    assert [fail(*send()) for _ in range(4)] == [new, new, old, new]
