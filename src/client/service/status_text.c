@@ -77,7 +77,7 @@ void service_add_obstacle(struct text *t, const struct service_view *v, enum wor
     }
     for (size_t i = 0; i < v->count; i++) {
         const struct replica_view *r = &v->replicas[i];
-        if (r->state == REPLICA_READY)
+        if (r->state == REPLICA_READY || (r->state == REPLICA_DRAINING && v->update_stalled))
             continue;
         if (r->state == REPLICA_WAITING && w == WORDING_STANDARD) {
             auto_free char *reason = service_reason_as(r->reason, w);

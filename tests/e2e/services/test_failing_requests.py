@@ -8,7 +8,7 @@ import pytest
 
 from clocks import Clock
 from harness import until
-from services import GUIDE_QOS, Events, Services, free_port, request
+from services import GUIDE_QOS, Events, HeldRequest, Services, free_port, request
 
 pytestmark = pytest.mark.slow
 
@@ -183,3 +183,16 @@ def test_a_stopped_update_outlasts_restarts_of_its_replica_and_continues_once_th
         site.pass_time_until(lambda view: not view["update_stalled"], "the update continues")
         site.chat.wait_ready(2)
     assert len(site.ready_jobs(2)) == 2 and site.events.all(change="update-resumed")
+
+
+def test_a_wait_says_why_the_update_stopped_while_an_old_replica_drains(box):
+    site = Site(box, probe=PASSING_PROBE)
+    streams = [HeldRequest(site.port) for _ in site.old]
+    site.update("--set", "broken")
+    site.chat.wait(lambda view: site.chat.replicas("draining"), "an old replica drains")
+    with site.client("/"):
+        site.wait_stalled()
+    waited = site.chat.run("show", "--wait", "5m", check=False)
+    assert "it fails requests, and the old replicas do not" in waited.stderr
+    site.chat.set("release")
+    assert all(stream.completes() for stream in streams)
