@@ -118,8 +118,9 @@ INLINE = {
     "podman rm": "what divvy-supervise runs",
     **({} if host.has("host-wide device filter") else {"sudo divvy filter": "needs BPF and cgroup v2"}),
 }
-# Commands that need a running or a pending job.
+# Commands that need a running, an ended or a pending job.
 RUNNING = ("divvy signal ", "divvy logs ", "divvy attach ")
+ENDED = ("divvy retry ",)
 WAITING = ("divvy hold", "divvy release", "divvy change ",)
 # Placeholders in the documentation, and their values in this test.
 STANDS_FOR = {"JOBID": "$job", "NUMBER": "$job", "afterok:41": "afterok:$job", "…": "-- true",
@@ -232,6 +233,9 @@ def test_the_commands_in_sentences_of(page: str, box: harness.Box) -> None:
         job = box.divvy.submit(*hold, *tasks, "-o", "/dev/null", "--", "sleep", "600")
         if command.startswith(RUNNING):
             box.divvy.wait_state(job, "running")
+        if command.startswith(ENDED):
+            box.divvy.run("cancel", job)
+            box.divvy.wait_state(job, "cancelled")
         bash(box, home, f"job={job}\n{command}")
         box.divvy.run("cancel", "--mine", check=False)  # only so many run at once without a GPU
 
