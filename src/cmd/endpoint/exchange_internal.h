@@ -147,6 +147,8 @@ void exchange_end_turn(struct exchange *c);
 void exchange_review_place(struct exchange *c);
 /* The oldest that takes no turns, else the oldest of the user whose turn it is, else NULL. */
 struct exchange *exchanges_next_held(const struct exchanges *x);
+/* For a held request: a replica has served, and been full, since it came. */
+bool exchange_has_waited_for_turn(const struct exchange *c);
 /* The held requests that wait only for their turn. */
 unsigned exchanges_count_waiting(const struct exchanges *x);
 /*

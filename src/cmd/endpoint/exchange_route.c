@@ -7,6 +7,8 @@
 
 #define SUSPICION_US (10 * CLOCK_SECOND)
 #define SPREAD_US (30 * CLOCK_SECOND)
+/* A service may yield in the middle of a batch, which then has to outlast two loading times. */
+#define AFTER_TURNS_US CLOCK_HOUR
 #define SHARE_MIN 4u /* servers batch at least so many requests */
 
 int exchange_begin_relaying(struct exchange *c, int fd)
@@ -51,8 +53,8 @@ static bool waits_for_turn(const struct exchange *c)
 const char *exchange_hold_ends(const struct exchange *c)
 {
     const struct exchanges *x = c->x;
-    int64_t since_us = MAX_OF(c->held_since_us, c->user ? x->turns.crowded_us : 0);
-    int64_t until_us = since_us + x->limits.hold_us;
+    int64_t until_us = exchange_has_waited_for_turn(c) ? x->turns.crowded_us + AFTER_TURNS_US
+                                                       : c->held_since_us + x->limits.hold_us;
     if (waits_for_turn(c))
         return NULL;
     if (x->stopping)

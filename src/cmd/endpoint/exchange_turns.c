@@ -102,6 +102,11 @@ struct exchange *exchanges_next_held(const struct exchanges *x)
     return next ? TAILQ_FIRST(&next->held) : NULL;
 }
 
+bool exchange_has_waited_for_turn(const struct exchange *c)
+{
+    return c->user && c->x->turns.crowded_us >= c->held_since_us;
+}
+
 unsigned exchanges_count_waiting(const struct exchanges *x)
 {
     return x->turns.crowded ? x->turns.held : 0;
@@ -181,9 +186,8 @@ static const struct balancer_replica *least_busy_draining(const struct balancer 
 
 bool exchange_pass_to_draining(struct exchange *c)
 {
-    bool waited_for_turn = c->user && c->x->turns.crowded_us >= c->held_since_us;
     const struct balancer_replica *r =
-        waited_for_turn ? least_busy_draining(&c->x->balancer) : NULL;
+        exchange_has_waited_for_turn(c) ? least_busy_draining(&c->x->balancer) : NULL;
     if (!r)
         return false;
     c->conversation.found = (struct conversation){ 0 }; /* the balancer has not noted it */

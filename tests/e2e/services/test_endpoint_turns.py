@@ -334,7 +334,7 @@ def test_no_limit_on_held_requests_applies_to_a_turn(unstarted):
     assert [client.rest()[-2:] for client in batch] == [b"ok"] * 90
 
 
-def test_the_wait_for_a_replica_begins_when_the_last_one_is_lost(endpoint):
+def test_a_batch_waits_for_an_hour_after_its_last_replica_is_lost(endpoint):
     site = Site(endpoint, ONE_SLOT)
     waiting = site.send("batch", 4)[2:]
     for _ in range(2):
@@ -343,10 +343,11 @@ def test_the_wait_for_a_replica_begins_when_the_last_one_is_lost(endpoint):
     endpoint.link()
     site.servers[0].die()
     endpoint.wait(held=2, waiting=0)
-    endpoint.pass_time(500)
+    late = site.send("late")[0]
+    endpoint.pass_time(3300)
     site.settle()
-    assert not waiting[0].has_input()
-    endpoint.pass_time(60)
+    assert late.error()[0] == 503 and not waiting[0].has_input()
+    endpoint.pass_time(300)
     assert waiting[0].error() == (503, "No replica became ready in time.")
 
 
