@@ -5,6 +5,8 @@
  * neither refusals nor representatives within one (--wrap). Both runs must start and preempt the same
  * jobs, at the same times and placements. model_sched does the same with bookings and extensions.
  *
+ * In both runs, a preemptor must start once its victims have left, and no earlier.
+ *
  *     DIVVY_TEST_SEED=N model_caches    repeats a run
  */
 #include "lib/random.h"
@@ -193,11 +195,16 @@ static void start_jobs(void)
     }
 }
 
-static bool preempt_jobs(void)
+static void preempt_jobs(void)
 {
     struct sched_preemption p;
     if (sched_preempt(for_decision(), &inv, now, &p) <= 0)
-        return false;
+        return;
+    bool has_grace_period = p.job_id % 2;
+    if (has_grace_period)
+        start_jobs();
+    if (jobs[p.job_id].state == RUNNING)
+        fail_msg("job %" PRIu64 " did not need its victims", p.job_id);
     for (size_t i = 0; i < p.count; i++) {
         record("is preempted", p.victims[i], NULL);
         server_end(&inv, p.victims[i], now);
@@ -205,16 +212,17 @@ static bool preempt_jobs(void)
         jobs[p.victims[i]].state = PENDING;
     }
     seen.preemptions++;
+    start_jobs();
+    if (jobs[p.job_id].state != RUNNING)
+        fail_msg("job %" PRIu64 " preempted in vain: %s", p.job_id, why(p.job_id).text);
     sched_preemption_done(&p);
-    return true;
 }
 
 static void schedule(void)
 {
     struct sched_reservation r;
     start_jobs();
-    if (preempt_jobs())
-        start_jobs();
+    preempt_jobs();
     for (size_t i = 0; sched_reservation(queue, i, &r); i++) {
         auto_free char *what = text_fmt("is promised %" PRId64 " s on", r.when_us / CLOCK_SECOND);
         record(what, r.job_id, r.place);

@@ -499,6 +499,8 @@ void preempt_inventory_after(const struct sched *s, const struct inventory *inv,
  */
 bool preempt_place(struct sched *s, const struct inventory *inv, const struct entry *e,
                    struct now now, struct placement *ret);
+/* Makes `e` the preemptor, and reserves the place that its victims are leaving. */
+void preempt_claim(struct sched *s, const struct inventory *inv, struct entry *e, struct now now);
 /* True if jobs are being preempted for `e`, or would be. Requires fairshare_rank. */
 bool preempt_would_start(struct sched *s, const struct inventory *inv, const struct entry *e,
                          struct now now);

@@ -412,7 +412,7 @@ struct limit_excess limit_counters_check_job(struct sched *s, const struct entry
                                              const struct placement *p)
 {
     struct demand t = p ? demand_of_place(e->group, p) : demand_of_group(e->group);
-    t.reserved = reservation_find(s, e) != SIZE_MAX;
+    t.reserved = e == s->claim || reservation_find(s, e) != SIZE_MAX;
     struct limit_excess x = check_all(e->group, &t, false);
     return x.counter || !p ? x : limit_counters_check_reserved(s, e, p, &s->all_long_jobs.counter);
 }
@@ -429,7 +429,8 @@ struct limit_excess limit_counters_check_reserved(struct sched *s, const struct 
 {
     const struct reservation *list = s->timed_reservations.list;
     for (size_t i = 0; i < s->timed_reservations.count && list[i].entry != e; i++) {
-        if (e == s->claim || priority_outranks(e, list[i].entry))
+        bool is_preemptor = list[i].entry == s->claim;
+        if (e == s->claim || (!is_preemptor && priority_outranks(e, list[i].entry)))
             continue;
         struct demand own = demand_of_place(e->group, p);
         struct demand placed = demand_of_place(list[i].entry->group, &list[i].place);
@@ -438,7 +439,8 @@ struct limit_excess limit_counters_check_reserved(struct sched *s, const struct 
         for (uint32_t k = 0; k < e->group->counter_count; k++) {
             const struct limit_counter *m = e->group->counters[k];
             struct limit_excess x;
-            if ((only && m != only) || !limit_counters_include(list[i].entry->group, m))
+            bool is_checked = !only || m == only || is_preemptor;
+            if (!is_checked || !limit_counters_include(list[i].entry->group, m))
                 continue;
             struct limit_counter after = *m;
             charge(&after, &own);

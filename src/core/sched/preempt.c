@@ -315,15 +315,20 @@ uint64_t preempt_shortfall_ppm(const struct sched *s, const struct counted_gpus 
 }
 
 /* True if a limit blocks `e` at `place` (NULL: anywhere) once the leaving jobs are gone. */
-static bool is_over(const struct sched *s, const struct entry *e, const struct placement *place)
+static bool is_over(struct sched *s, const struct entry *e, const struct placement *place)
 {
     if (!e->group->counter_count)
         return false;
     for (const struct entry *v = s->runs; v; v = v->right)
         if (v->run->leaving)
             limit_counters_release(v);
-    struct limit_excess x =
-        place ? limit_counters_check_placement(e->group, place) : limit_counters_check(e->group);
+    struct limit_excess x;
+    if (e == s->claim)
+        x = limit_counters_check_job(s, e, place);
+    else if (place)
+        x = limit_counters_check_placement(e->group, place);
+    else
+        x = limit_counters_check(e->group);
     for (const struct entry *v = s->runs; v; v = v->right)
         if (v->run->leaving)
             limit_counters_charge(s, v);
@@ -594,6 +599,18 @@ bool preempt_would_start(struct sched *s, const struct inventory *inv, const str
     return starts;
 }
 
+/* It cannot wait for the next cycle, in which a requeued victim may be the first long job. */
+void preempt_claim(struct sched *s, const struct inventory *inv, struct entry *e, struct now now)
+{
+    struct placement place;
+    if (!inv->counted_gpus && preempt_place(s, inv, e, now, &place)) {
+        if (reservation_claim_preempted(s, e, &place, now))
+            on_cycle_restart(s);
+        placement_done(&place);
+    }
+    s->claim = e;
+}
+
 int sched_preempt(struct sched *s, const struct inventory *inv, struct now now,
                   struct sched_preemption *ret)
 {
@@ -612,8 +629,8 @@ int sched_preempt(struct sched *s, const struct inventory *inv, struct now now,
         ARRAY_ROOM(ret->victims, ret->alloc, c.count);
         for (size_t k = 0; k < c.count; k++)
             ret->victims[ret->count++] = c.list[k]->id;
-        s->claim = e;
         on_job_leaving(s);
+        preempt_claim(s, inv, e, now);
         found = 1;
     }
     free(c.list);

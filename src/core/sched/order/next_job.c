@@ -68,9 +68,11 @@ void job_group_overtake(struct sched *s, struct entry *e)
     }
     for (size_t i = s->timed_reservations.count; i-- > 0;) {
         const struct entry *other = s->timed_reservations.list[i].entry;
+        if (other == s->claim)
+            continue;
         if (priority_outranks(e, other))
             reservation_suspend(s, i);
-        else if (other != s->claim && is_less_nice(e, other))
+        else if (is_less_nice(e, other))
             reservation_drop(s, i); /* demoted by its own nice value; it gets a new reservation */
     }
 }

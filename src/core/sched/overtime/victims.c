@@ -236,7 +236,7 @@ bool sched_overtime_for_waiting(struct sched *s, const struct inventory *inv, st
         bool has_victims = choose_victims(&search, ret) && ret->count;
         if (!has_victims)
             continue;
-        s->claim = waiting;
+        preempt_claim(s, inv, waiting, now);
         return true;
     }
     return false;

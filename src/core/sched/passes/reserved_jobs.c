@@ -136,7 +136,9 @@ static bool try_reserved(struct sched *s, const struct inventory *inv, size_t at
     }
     enum place_verdict verdict = place_unreserved(s, inv, q);
     bool may_fit = verdict == PLACE_NOW;
-    if (may_fit && s->timed_reservations.list[at].from_us > now.boot_us && !is_short(s, e))
+    if (may_fit && e == s->claim)
+        verdict = PLACE_LATER; /* pass_try_preemptor found that its victims fill a limit */
+    else if (may_fit && s->timed_reservations.list[at].from_us > now.boot_us && !is_short(s, e))
         verdict = PLACE_LATER; /* earlier reservations block it */
     else if (may_fit)
         verdict = place_reserved(s, inv, at, now, d);

@@ -401,7 +401,7 @@ static void offer_job(struct sched *s, const struct inventory *inv, struct entry
 {
     struct whole_gpu_job w;
     struct sched_decision found;
-    if (!whole_gpu_job_init(&w, s, inv, e))
+    if (e == s->claim || !whole_gpu_job_init(&w, s, inv, e))
         return;
     bool over = soft_limit_exceeded(s, inv, &w.group, NULL);
     if (!is_better(s, e, over, best, now) ||

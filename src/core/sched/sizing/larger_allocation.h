@@ -7,7 +7,7 @@
  *
  * Fallback. Once nothing else can start in a cycle, a job that has found no slice or share takes a
  * free whole GPU. So jobs that need whole GPUs go first.
- * Replicas and MPS jobs never take a whole GPU in this way.
+ * Replicas, MPS jobs and preemptors never take a whole GPU in this way.
  * Users who stay within the soft limit with that GPU go first.
  *
  * Growth. A job that is about to start on slices gets more compute on GPUs of the same model. Its

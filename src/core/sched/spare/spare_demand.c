@@ -165,10 +165,12 @@ void spare_demand_update(struct sched *s, const struct inventory *inv, uint64_t 
                          struct now now)
 {
     struct spare_demand *d = &s->spare;
+    d->expires_us = INT64_MAX;
+    if (s->claim && s->claim->group->query->long_job)
+        return; /* its victims were chosen under the present rule */
     if (d->state.rule == SPARE_UNWANTED || d->state.rule == SPARE_PASSED)
         d->promised_serial = s->timed_reservations.last_serial;
     d->state = (struct sched_spare){ .short_jobs = 0 };
-    d->expires_us = INT64_MAX;
     d->state.rule = choose_rule(s, inv, gpus, now);
 }
 

@@ -13,6 +13,7 @@
  * for a week while one of them passed it, or that would lose its reservation to them.
  *
  * The spare does not return until the long jobs that have a reservation by then have started.
+ * While jobs are being stopped for a long job, it neither returns nor is given up.
  *
  * A job's slot in the history follows from its ID, so recording it again replaces it, and the
  * history can be rebuilt from the stored jobs in any order.

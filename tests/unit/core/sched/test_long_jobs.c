@@ -3,8 +3,10 @@
 
 #include <string.h>
 
+#include "base/strv.h"
+
 #define WEEK (7 * CLOCK_DAY)
-enum { ALICE = 1001, BOB };
+enum { ALICE = 1001, BOB, CAROL, DAVE };
 
 static void begin(size_t gpus)
 {
@@ -199,6 +201,146 @@ static void preemption_by_a_special_class_is_no_exemption(void **state)
     assert_starts(1);
 }
 
+/* ---- a preemptor gets the place of its victim ---- */
+
+enum { STAYS = 1, VICTIM, WIDE, PREEMPTOR, LATE };
+
+static void set_qos(const char *name, uint32_t priority, const char *preempts)
+{
+    struct qos q;
+    qos_init(&q, name);
+    q.priority = priority;
+    q.preempt = PREEMPT_REQUEUE;
+    if (preempts)
+        strv_add(&q.preempts, preempts);
+    sched_set_qos(queue, &q);
+    qos_done(&q);
+}
+
+/* A long job and a spot job fill one of two GPUs. Another job has the only reservation. */
+static void begin_with_victim(bool spare_auto, const struct limits *each_user)
+{
+    struct sched_policy policy = SCHED_POLICY_DEFAULT;
+    policy.reservations = 1;
+    policy.shortest_first = true;
+    policy.gpu_mem = GPU_MEM_GROW;
+    policy.long_jobs = (struct sched_long_jobs){ 0, 4 * CLOCK_HOUR, QOS_DEFAULT, spare_auto, 1 };
+    begin_server(&policy);
+    sched_set_limits(queue, NULL, each_user);
+    set_qos("spot", 0, NULL);
+    set_qos(QOS_DEFAULT, 1, "spot");
+    set_qos("urgent", 2, NULL);
+    (void)inventory_add(&inv, gpu_model_a100_80());
+    enqueue(STAYS, ALICE, NULL, WEEK, ask_slices("3g.40gb", 1));
+    enqueue(VICTIM, CAROL, "spot", WEEK, ask_slices("3g.40gb", 1));
+    cycle();
+    assert_starts(STAYS, VICTIM);
+    (void)inventory_add(&inv, gpu_model_a100_80());
+    submit(WIDE, DAVE, NULL, CLOCK_HOUR, 2);
+    cycle();
+}
+
+static void preempt_with(struct request r)
+{
+    struct sched_preemption p;
+    enqueue(PREEMPTOR, BOB, NULL, 2 * WEEK, r);
+    cycle();
+    assert_int_equal(start_count, 0);
+    assert_int_equal(sched_preempt(queue, &inv, now, &p), 1);
+    assert_int_equal(p.job_id, PREEMPTOR);
+    sched_preemption_done(&p);
+}
+
+static void assert_preemptor_follows_victim(void)
+{
+    server_end(&inv, VICTIM, now);
+    sched_requeue(queue, VICTIM, now.boot_us);
+    cycle();
+    assert_true(start_count > 0);
+    assert_int_equal(started[0], PREEMPTOR);
+}
+
+static void a_new_first_long_job_does_not_displace_the_preemptor(void **state)
+{
+    (void)state;
+    begin_with_victim(false, NULL);
+    preempt_with(ask_slices("3g.40gb", 1));
+    submit(LATE, ALICE, "urgent", WEEK, 1);
+    assert_preemptor_follows_victim();
+}
+
+static void a_preemptor_does_not_take_the_spare_gpu_instead(void **state)
+{
+    (void)state;
+    begin_with_victim(false, NULL);
+    preempt_with(ask_slices("3g.40gb", 1));
+    cycle();
+    cycle();
+    assert_int_equal(start_count, 0);
+    assert_preemptor_follows_victim();
+}
+
+static void no_start_fills_a_limit_of_the_preemptor(void **state)
+{
+    struct limits each_user = LIMITS_NONE;
+    (void)state;
+    each_user.running = 1;
+    begin_with_victim(false, &each_user);
+    preempt_with(ask_slices("3g.40gb", 1));
+    enqueue(LATE, BOB, NULL, CLOCK_HOUR, ask_slices("1g.10gb", 1));
+    cycle();
+    assert_int_equal(start_count, 0);
+    assert_preemptor_follows_victim();
+}
+
+static void a_preemptor_keeps_its_reservation_while_the_victim_fills_a_limit(void **state)
+{
+    struct sched_policy policy = SCHED_POLICY_DEFAULT;
+    struct limits each_user = LIMITS_NONE;
+    struct sched_reservation r;
+    (void)state;
+    each_user.running = 1;
+    begin_server(&policy);
+    sched_set_limits(queue, NULL, &each_user);
+    set_qos("spot", 0, NULL);
+    set_qos(QOS_DEFAULT, 1, "spot");
+    (void)inventory_add(&inv, gpu_model_a100_80());
+    enqueue(VICTIM, BOB, "spot", WEEK, ask_slices("3g.40gb", 1));
+    cycle();
+    assert_starts(VICTIM);
+    preempt_with(ask_slices("3g.40gb", 1));
+    cycle();
+    assert_true(sched_reservation(queue, 0, &r));
+    assert_int_equal(r.job_id, PREEMPTOR);
+    assert_preemptor_follows_victim();
+}
+
+static void a_preemptor_does_not_take_a_reserved_whole_gpu_instead(void **state)
+{
+    (void)state;
+    begin_with_victim(true, NULL);
+    inv.gpus[1].mode = MODE_WHOLE;
+    preempt_with((struct request){ .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = 30 * GIB });
+    cycle();
+    assert_int_equal(start_count, 0);
+    assert_preemptor_follows_victim();
+}
+
+static void the_spare_gpu_does_not_return_before_the_preemptor_starts(void **state)
+{
+    (void)state;
+    begin_with_victim(true, NULL);
+    end(VICTIM);
+    submit(VICTIM, CAROL, "spot", CLOCK_DAY, 1);
+    cycle();
+    assert_starts(VICTIM);
+    preempt_with(ask_gpus(1));
+    for (uint64_t id = LATE; id < LATE + 5; id++)
+        submit(id, BOB, NULL, CLOCK_HOUR, 1);
+    assert_preemptor_follows_victim();
+    assert_int_equal(sched_spare(queue).rule, SPARE_WANTED);
+}
+
 #define TEST(f) cmocka_unit_test_teardown(f, end_server)
 
 int main(void)
@@ -215,6 +357,12 @@ int main(void)
         TEST(a_job_that_needs_a_failed_gpu_holds_up_nothing),
         TEST(preemptible_jobs_borrow_all_gpus_and_return_them),
         TEST(preemption_by_a_special_class_is_no_exemption),
+        TEST(a_new_first_long_job_does_not_displace_the_preemptor),
+        TEST(a_preemptor_does_not_take_the_spare_gpu_instead),
+        TEST(no_start_fills_a_limit_of_the_preemptor),
+        TEST(a_preemptor_keeps_its_reservation_while_the_victim_fills_a_limit),
+        TEST(a_preemptor_does_not_take_a_reserved_whole_gpu_instead),
+        TEST(the_spare_gpu_does_not_return_before_the_preemptor_starts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
