@@ -101,8 +101,8 @@ static const struct family {
     { "divvy_service_endpoint_up", "1 if the built-in endpoint is listening, otherwise 0.",
       endpoint_up },
     { "divvy_service_open_requests", "Requests that replicas are serving.", open_requests },
-    { "divvy_service_held_requests", "Requests that the endpoint holds until a replica is ready or has room.",
-      held_requests },
+    { "divvy_service_held_requests",
+      "Requests that the endpoint holds until a replica is ready or has room.", held_requests },
 };
 
 static void add_family(struct metrics *m, const struct family *f,

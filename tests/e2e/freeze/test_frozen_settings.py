@@ -84,7 +84,9 @@ def test_the_submission_names_each_setting_that_stays_unfrozen(divvy, project):
 
 def test_the_submission_names_the_newest_setting_that_it_leaves_out(divvy, project):
     def said():
-        return divvy.run("submit", "--freeze", "--hold", "--", "sh", "train.sh", "+experiment=new", cwd=project.path).stderr
+        return divvy.run(
+            "submit", "--freeze", "--hold", "--", "sh", "train.sh", "+experiment=new", cwd=project.path
+        ).stderr
 
     project.commit({"train.sh": "", "conf/config.yaml": ""})
     project.write(dict.fromkeys(("a/best.yaml", "conf/experiment/new.yaml", "runs/best.yaml", "ignored/x.yaml"), ""))
