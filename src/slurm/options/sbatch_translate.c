@@ -237,6 +237,22 @@ static int take_nice(struct translation *t, const struct sbatch_option *k, const
     return 0;
 }
 
+static int take_rewritten(struct translation *t, const struct sbatch_option *k, const char *value)
+{
+    auto_free char *ours = k->how == OUTPUT   ? sbatch_translate_output(value)
+                           : k->how == EXPORT ? sbatch_translate_export(value)
+                                              : sbatch_translate_dependency(value);
+    translation_emit(t, text_fmt("%s=%s", k->ours, ours));
+    return 0;
+}
+
+static int take_constraint(struct translation *t, const char *value)
+{
+    t->constraint = value ? value : "";
+    t->constraint_line = t->line;
+    return 0;
+}
+
 static int take_option(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     switch (k->how) {
@@ -249,13 +265,8 @@ static int take_option(struct translation *t, const struct sbatch_option *k, con
         return 0;
     case OUTPUT:
     case EXPORT:
-    case DEPENDS: {
-        auto_free char *ours = k->how == OUTPUT   ? sbatch_translate_output(value)
-                               : k->how == EXPORT ? sbatch_translate_export(value)
-                                                  : sbatch_translate_dependency(value);
-        translation_emit(t, text_fmt("%s=%s", k->ours, ours));
-        return 0;
-    }
+    case DEPENDS:
+        return take_rewritten(t, k, value);
     case BEGIN:
         take_begin(t, k, value);
         return 0;
@@ -301,9 +312,7 @@ static int take_option(struct translation *t, const struct sbatch_option *k, con
     case INVALID_DEPENDENCY:
         return take_either(t, k, value, "no", "yes");
     case CONSTRAINT:
-        t->constraint = value ? value : "";
-        t->constraint_line = t->line;
-        return 0;
+        return take_constraint(t, value);
     case SUBMIT_FLAG:
         return t->by_sbatch ? 0 : ignore_option(t, k, value);
     case IGNORED_OPTION:
