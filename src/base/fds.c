@@ -97,8 +97,8 @@ mode_t fds_umask(void)
 
 void fds_reserve_standard(void)
 {
+    /* open returns the lowest free number, or the stream stays closed. */
     for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
-        if (fcntl(fd, F_GETFD) <
-            0) /* open returns the lowest free number, or the stream stays closed */
+        if (fcntl(fd, F_GETFD) < 0)
             (void)!open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY);
 }

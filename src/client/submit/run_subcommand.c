@@ -326,8 +326,8 @@ static int run_job(struct session *s, struct job_spec *spec)
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
-    client_set_fail_fast(c,
-                         true); /* divvyd then cancels the waiting job if this process is killed */
+    /* divvyd then cancels the waiting job if this process is killed. */
+    client_set_fail_fast(c, true);
     status = submission_send(s, c, spec, &job);
     if (status != STATUS_OK)
         return status;

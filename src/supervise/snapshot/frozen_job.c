@@ -46,8 +46,7 @@ static const struct {
                           "the submission",
                           JOB_NOTE_ADVICE },
     [FOUND_WRITTEN_BY_OTHER] = { "another frozen job wrote these untracked settings, so this job "
-                                 "got "
-                                 "their current version from then on; git add keeps a setting "
+                                 "got their current version from then on; git add keeps a setting "
                                  "frozen",
                                  JOB_NOTE_ADVICE },
     [FOUND_READ_CURRENT] = { "a program of the job read the current version of files that changed "
