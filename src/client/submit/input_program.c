@@ -14,12 +14,11 @@
 /* The lists in these tables are words, each between two blanks. */
 
 struct interpreter {
-    const char *names; /* without a version */
-    const char
-        *letters;      /* of the flags that neither give it a program nor make it print something */
-    const char *flags; /* likewise, the long ones */
-    const char *valued; /* likewise, the options with a value */
-    const char *code;   /* the option that takes a program's text */
+    const char *names;   /* without a version */
+    const char *letters; /* of the flags that give it no program, and make it print nothing */
+    const char *flags;   /* likewise, the long ones */
+    const char *valued;  /* likewise, the options with a value */
+    const char *code;    /* the option that takes a program's text */
 };
 
 static const struct interpreter interpreters[] = {
@@ -30,10 +29,13 @@ static const struct interpreter interpreters[] = {
     { " perl ruby lua ", "wW", "", "", "-e" },
     { " node nodejs ", "", "", " --input-type ", "-e" },
     { " julia ", "q", " --project ", " -t --threads --project ", "-e" },
-    { " R Rscript ", "qs", " --vanilla --no-save --save --no-restore --quiet --no-echo --slave ",
+    { " R Rscript ", "qs",
+      " --vanilla --no-save --save --no-restore --quiet --no-echo --slave "
+      "--silent --no-restore-data --no-init-file --no-site-file --no-environ --no-readline ",
       "", "-e" },
 };
 #define SHELL (&interpreters[0])
+#define R_LANGUAGE (&interpreters[ARRAY_LEN(interpreters) - 1])
 
 /* Programs that run their arguments with their own input. */
 static const struct wrapper {
@@ -48,9 +50,15 @@ static const struct wrapper {
     { " stdbuf ", NULL, " -i -o -e " },
     { " timeout ", NULL, " -k -s --kill-after --signal ", 1 },
     { " taskset ", NULL, "", 1 },
-    { " srun ", NULL, " -n -N -c " },
+    { " numactl ", NULL, " -N -m -C --cpunodebind --membind --physcpubind " },
+    { " apptainer singularity ", "exec", " -B --bind --env --pwd -H --home --overlay ", 1 },
+    { " srun ", NULL,
+      " -n -N -c -G -t -J -p -o -e --ntasks --nodes --cpus-per-task --gpus --gpus-per-task --gres "
+      "--mem --time --job-name --partition --output --error " },
     { " conda mamba micromamba ", "run", " -n --name -p --prefix --cwd " },
-    { " uv ", "run", " -p --python -w --with --extra --group --project --directory --env-file " },
+    { " uv ", "run",
+      " -p --python -w --with --with-requirements --with-editable --extra --group --package "
+      "--project --directory --env-file --index --index-url --extra-index-url " },
     { " pixi ", "run", " -e --environment --manifest-path " },
     { " poetry pdm pipenv ", "run", "" },
 };
@@ -164,6 +172,8 @@ static enum source source_of(const struct interpreter *in, char *const *args)
     static const char *const inputs[] = { "-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0" };
     bool reads_input = false; /* bash -s */
     while (is_option(*args) && !text_same(*args, "--")) {
+        if (in == R_LANGUAGE && text_same(*args, "--args")) /* the rest is for its program */
+            return SOURCE_DEFAULT;
         size_t count = option_words(in, args);
         if (!count)
             return SOURCE_OTHER;
@@ -289,9 +299,11 @@ static const char *shell_line(char *const *argv)
     argv = unwrap(argv);
     if (!argv || find_interpreter(argv[0]) != SHELL)
         return NULL;
-    for (argv++; is_option(*argv); argv++)
+    for (argv++; is_option(*argv); argv++) {
         if (has_letter(*argv, 'c'))
             return argv[1];
+        argv += option_words(SHELL, argv) == 2; /* -o pipefail */
+    }
     return NULL;
 }
 

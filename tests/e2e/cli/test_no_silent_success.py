@@ -24,6 +24,11 @@ WITHOUT_A_PROGRAM = [
     "'cd / && python3 >log 2>&1'",
     "'source env.sh; python3 - | tee log'",
     "bash -lc 'python3 -'",
+    "bash -euo pipefail -c 'python3 -'",
+    "srun --gpus 1 --mem 4G python3 -",
+    "uv run --with-requirements work python -",
+    "numactl -N 0 apptainer exec --nv -B /data image.sif python3 -",
+    "R --no-save --args 1 -e",
 ]
 WITH_A_PROGRAM = [
     "python3 -c pass -",
@@ -34,6 +39,10 @@ WITH_A_PROGRAM = [
     "bash - work",
     "bash -o pipefail work",
     "bash -sc true",
+    "bash -euo pipefail -c 'python3 work'",
+    "srun -J python3 work",
+    "apptainer exec python3 work",
+    "R --no-save -f work --args 1",
     "./node",
     "cat -",
     "which python3",
@@ -51,7 +60,7 @@ WITH_A_PROGRAM = [
 
 @pytest.fixture
 def submit(box, divvy):
-    for name in "uv", "conda", "node", "work":
+    for name in "uv", "conda", "node", "numactl", "apptainer", "R", "work":
         harness.write_program(box.folder / name, "#!/bin/sh\n")
     env = {"PATH": f"{box.folder}:{divvy.env['PATH']}"}
 
