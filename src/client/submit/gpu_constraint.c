@@ -38,6 +38,36 @@ static void add_if_installed(const struct parser *p, const char *pattern, char *
         strv_add(list, pattern);
 }
 
+/* A size or a form factor only narrows a model: alone, 32gb may well be a node's RAM. */
+static bool names_model(const char *pattern)
+{
+    auto_free char *copy = text_dup(pattern);
+    for (char *rest = copy, *token; (token = strsep(&rest, "-_ "));) {
+        const char *unit = token + strspn(token, "0123456789");
+        bool is_size = unit > token && (*unit == 'g' || *unit == 'G');
+        bool is_variant = strncasecmp(token, "sxm", 3) == 0 || strncasecmp(token, "hbm", 3) == 0;
+        if (strpbrk(token, "0123456789") && !is_size && !is_variant)
+            return true;
+    }
+    return false;
+}
+
+/* In a100_80, the size lacks its unit. In a100_nvlink, only the start is in the model's name. */
+static void add_start_of(const struct parser *p, const char *word, char ***list)
+{
+    auto_free char *start = text_fmt("%sgb", word);
+    char *separator = NULL;
+    do {
+        if (names_model(start))
+            add_if_installed(p, start, list);
+        separator = NULL;
+        for (char *c = start; (c = strpbrk(c, "-_")); c++)
+            separator = c;
+        if (separator)
+            *separator = '\0';
+    } while (separator && !*list);
+}
+
 /* Sites write a100, gpu_a100 or GPU_SKU:A100. A count, as in a100*2, is one of nodes. */
 static char **parse_word(struct parser *p)
 {
@@ -50,6 +80,8 @@ static char **parse_word(struct parser *p)
     if (strncasecmp(name, "gpu_", 4) == 0 || strncasecmp(name, "gpu-", 4) == 0)
         name += 4;
     add_if_installed(p, name, &list);
+    if (!list)
+        add_start_of(p, name, &list);
     return list;
 }
 
@@ -98,20 +130,6 @@ static char **parse_expression(struct parser *p)
         list = is_alternative ? unite(p, list, term) : intersect(p, list, term);
     }
     return list;
-}
-
-/* A size or a form factor only narrows a model: alone, 32gb may well be a node's RAM. */
-static bool names_model(const char *pattern)
-{
-    auto_free char *copy = text_dup(pattern);
-    for (char *rest = copy, *token; (token = strsep(&rest, "-_ "));) {
-        const char *unit = token + strspn(token, "0123456789");
-        bool is_size = unit > token && (*unit == 'g' || *unit == 'G');
-        bool is_variant = strncasecmp(token, "sxm", 3) == 0 || strncasecmp(token, "hbm", 3) == 0;
-        if (strpbrk(token, "0123456789") && !is_size && !is_variant)
-            return true;
-    }
-    return false;
 }
 
 /* Returns a value for --gpu-type, or "". Caller frees. */

@@ -4,7 +4,7 @@
  * If a job requests GPUs and names no type, its constraint selects the installed models that it
  * names. Other words are ignored, and so is a constraint with which divvyd would refuse the job.
  *
- *     a100|h100   a100&80gb   gpu_a100&infiniband   GPU_SKU:A100_SXM4
+ *     a100|h100   a100&80gb   gpu_a100&infiniband   GPU_SKU:A100_SXM4   a100_80   a100-nvlink
  *
  * The translation of sbatch's options knows no GPUs, so it leaves the constraint in the job's
  * variable SLURM_JOB_CONSTRAINTS.
