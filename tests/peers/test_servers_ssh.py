@@ -96,6 +96,11 @@ def test_run_has_its_terminal_streams_and_status(lab):
     assert (done.returncode, done.stdout == data, done.stderr) == (3, True, "failed\n")
 
 
+def test_a_redirected_submission_answers_on_the_terminal(lab):
+    assert "divvy-1.out" in lab.type("divvy --host gpu02 submit --cpus 1 -- true >train.log")
+    assert (lab.box.folder / "train.log").read_text() == "gpu02:1\n"
+
+
 def test_a_closed_pipe_is_no_hangup(lab):
     lab.install("job", "#!/bin/sh\ntrap '' PIPE; for i in $(seq 20); do echo line; sleep 0.05; done; touch finished")
     lab.type("divvy --host gpu02 run -- job </dev/null | head -n 1")
