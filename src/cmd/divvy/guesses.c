@@ -14,6 +14,7 @@
 #include "client/command/own_jobs.h"
 #include "client/command/sweep_targets.h"
 #include "client/submit/job_options.h"
+#include "cmd/divvy/jobs/retry_lock.h"
 #include "core/job/job_array.h"
 
 #define ANY ((1u << JOB_STATES) - 1)
@@ -449,6 +450,7 @@ static int drop_completed(const struct session *s, char *const *line, char ***id
     char **named = take_ptr(*ids);
     int status = STATUS_OK;
     AUTO_PTR(client_close) struct client *c = connect_early(s, line, &status);
+    retry_lock_take();
     for (size_t i = 0; status == STATUS_OK && named && named[i]; i++)
         status = add_unless_completed(s, c, named[i], &runs, ids);
     strv_free(named);

@@ -125,6 +125,16 @@ def test_retry_starts_no_second_copy(box, divvy, result):
     assert divvy.run("submit", "--again", job).stdout.split() == [str(copy + 2)]
 
 
+@pytest.mark.slow
+def test_simultaneous_retries_start_one_copy(box, divvy):
+    jobs = [divvy.submit("--hold", "sleep", "600") for _ in range(20)]  # each prolongs the check
+    divvy.run("cancel", *jobs)
+    script = "for i in 1 2 3 4; do divvy retry 1-20 & done; wait"
+    done = harness.run("sh", "-c", script, env=divvy.env, cwd=box.folder)
+    assert len(divvy.json("queue")["jobs"]) == len(jobs)
+    assert done.stderr.count("already being retried") == 3
+
+
 def test_retry_copies_a_task_once(divvy):
     array = divvy.submit("--hold", "--array", "1-2", "sleep", "600")
     divvy.run("cancel", array)

@@ -14,6 +14,7 @@
 #include "client/submit/remote_job.h"
 #include "client/submit/submit_notice.h"
 #include "cmd/divvy/jobs/submit_list.h"
+#include "cmd/divvy/jobs/retry_lock.h"
 #include "cmd/divvy/jobs/wait.h"
 #include "cmd/divvy/sweep/resume.h"
 #include "cmd/divvy/sweep/sweep.h"
@@ -128,6 +129,7 @@ static int resume_sweep(const struct session *s, struct client *c, struct submit
                                : rerun_failed(s, c, call, &v, &failed, change);
     if (status == STATUS_OK)
         status = resume_held(s, c, &held, change);
+    retry_lock_release();
     return status == STATUS_OK && call->wait ? wait_for_jobs(s, c, &call->again) : status;
 }
 

@@ -8,6 +8,7 @@
 #include "base/location/id_prefix.h"
 #include "client/rpc/single_request.h"
 #include "client/submit/remote_job.h"
+#include "cmd/divvy/jobs/retry_lock.h"
 #include "cmd/divvy/jobs/wait.h"
 #include "client/command/sweep_targets.h"
 #include "core/job/default_output.h"
@@ -180,6 +181,7 @@ static int find_batch(const struct session *s, struct client *c, uint64_t id, st
 int submit_wait_for_end(const struct session *s, struct client *c, uint64_t id, bool batch)
 {
     AUTO(job_ids) struct job_ids jobs = { .subcommand = "submit" };
+    retry_lock_release();
     if (!batch)
         job_ids_add(&jobs, id);
     int status = batch ? find_batch(s, c, id, &jobs) : job_ids_resolve(s, c, true, &jobs);
