@@ -1,5 +1,8 @@
 /*
  * control_daemon.h - `nvidia-cuda-mps-control -f` as a child process, and its log.
+ *
+ * The daemon gives its socket mode 0666, so only the mode of the pipe directory keeps other users
+ * out. divvyd gives it mode 0700, unless the server is for any user.
  */
 #ifndef DIVVY_SUPERVISE_MPS_CONTROL_DAEMON_H
 #define DIVVY_SUPERVISE_MPS_CONTROL_DAEMON_H

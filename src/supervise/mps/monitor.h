@@ -12,6 +12,8 @@
  * In the foreground the daemon logs to its standard output and writes no control.log. The monitor
  * reads that output, which shows a fault at once, and keeps control.log itself, without the trace
  * of its own queries.
+ *
+ * Under systemd, a crash of its supervisor appears only in the journal, not in `divvy doctor`.
  */
 #ifndef DIVVY_SUPERVISE_MPS_MONITOR_H
 #define DIVVY_SUPERVISE_MPS_MONITOR_H
