@@ -3,6 +3,9 @@
  *
  * ncurses sends only the cells that differ from the previous frame. Styles get 256 colours, else
  * 8, else bold and reverse alone.
+ *
+ * A terminal type that terminfo does not know is treated as xterm-256color. Without a UTF-8 locale,
+ * all output is ASCII. The program uses C.UTF-8 in place of a UTF-8 locale that is not installed.
  */
 #ifndef DIVVY_CMD_TOP_TERMINAL_H
 #define DIVVY_CMD_TOP_TERMINAL_H

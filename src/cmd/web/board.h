@@ -3,6 +3,8 @@
  *
  * The document is rebuilt at most every BOARD_REFRESH_US, so visitors cannot add load to divvyd.
  * board_filter.h decides what is in it.
+ *
+ * The page (ui/board.js) reloads itself at 04:00 and after an upgrade.
  */
 #ifndef DIVVY_CMD_WEB_BOARD_H
 #define DIVVY_CMD_WEB_BOARD_H

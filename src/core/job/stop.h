@@ -12,6 +12,9 @@
  *     // d.allowed is true, and d.reruns is false
  *
  * daemon/jobs/stop.h and the supervisor carry stops out, and core/messages/stop.h words them.
+ *
+ * A job that is preempted before its program has started always returns to the queue, unless it was
+ * cancelled or is a replica.
  */
 #ifndef DIVVY_CORE_JOB_STOP_H
 #define DIVVY_CORE_JOB_STOP_H

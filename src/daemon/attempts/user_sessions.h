@@ -9,6 +9,9 @@
  * divvyd requests the unit whenever a marker is not locked, and the holder exits once it is gone.
  * Either can therefore be killed. A job waits for the result of the first request, and also starts
  * if that is a failure. Nothing here blocks, or has any effect without systemd units.
+ *
+ * The holder stays for as long as the user has processes outside any session, such as a notebook
+ * server, because logind would delete their shared memory too.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_USER_SESSIONS_H
 #define DIVVY_DAEMON_ATTEMPTS_USER_SESSIONS_H

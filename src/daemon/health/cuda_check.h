@@ -18,6 +18,9 @@
  *
  * Jobs are placed during a check as usual. Their launch waits for it, as do MIG steps and the end
  * of the failed job, each for a few seconds at most. If it fails, those jobs are requeued.
+ *
+ * A job cannot load nvidia-uvm itself. If that module is missing, divvyd first starts systemd's
+ * modprobe@nvidia-uvm.service, and failing that, the check runs nvidia-modprobe or modprobe.
  */
 #ifndef DIVVY_DAEMON_HEALTH_CUDA_CHECK_H
 #define DIVVY_DAEMON_HEALTH_CUDA_CHECK_H

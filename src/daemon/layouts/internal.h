@@ -1,5 +1,7 @@
 /*
  * internal.h - private state of the layouts module. Include it only within layouts/.
+ *
+ * A new driver may rename a profile, so a saved layout identifies it by its ID and compute slices.
  */
 #ifndef DIVVY_DAEMON_LAYOUTS_INTERNAL_H
 #define DIVVY_DAEMON_LAYOUTS_INTERNAL_H

@@ -1,5 +1,8 @@
 /*
  * internal.h - private state of the maintenance module. Include it only within maintenance/.
+ *
+ * A service that fails to stop is tried again, because it would block the next phase. One that
+ * fails to start is reported, and the next service is started.
  */
 #ifndef DIVVY_DAEMON_MAINTENANCE_INTERNAL_H
 #define DIVVY_DAEMON_MAINTENANCE_INTERNAL_H

@@ -18,6 +18,9 @@
  * driver still lists holds its allocation, and is treated like any other process.
  *
  * The decisions are pure functions: see policy.h and process_tracker.h.
+ *
+ * A PID that does not identify a local process, as when divvyd runs in a container, is never
+ * charged or signalled.
  */
 #ifndef DIVVY_DAEMON_UNMANAGED_UNMANAGED_H
 #define DIVVY_DAEMON_UNMANAGED_UNMANAGED_H

@@ -2,6 +2,8 @@
  * failure_diagnosis.h - why a job failed, from the end of its log and the state of its GPUs.
  *
  * The log is read with the caller's permissions. If it cannot be read, the diagnosis is empty.
+ *
+ * The output of earlier attempts is skipped.
  */
 #ifndef DIVVY_CMD_DIVVY_JOBS_FAILURE_DIAGNOSIS_H
 #define DIVVY_CMD_DIVVY_JOBS_FAILURE_DIAGNOSIS_H

@@ -9,6 +9,8 @@
  *     ssh_group_open(&g, e);
  *     struct ssh_call *c = ssh_start(&g, "gpu02", "divvy gpus", 0);
  *     ssh_group_wait(&g);  // then c->failure, or c->status and c->output
+ *
+ * An existing ControlMaster connection is used, but none is created.
  */
 #ifndef DIVVY_CMD_DIVVY_REMOTE_SSH_H
 #define DIVVY_CMD_DIVVY_REMOTE_SSH_H

@@ -7,6 +7,10 @@
  *
  * The GPUs are those of pool queue, or all of them on a host where none has left pool off yet.
  * GPUs under NVIDIA's vGPU manager are only read.
+ *
+ * Enabling MIG changes the devices that other programs see, so a separate question comes first if
+ * programs run outside the queue. If the user declines, only the checks that need MIG are left out.
+ * The default name of the bundle gets a number if that file exists.
  */
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_ALL_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_ALL_H

@@ -4,6 +4,9 @@
  *
  * It calls the driver itself under the GPU's lock, so it needs no daemon. If divvyd has the GPU
  * in pool queue, the GPU is in pool off for the duration.
+ *
+ * A request that the driver rejects is recorded and is not an error, but a kernel that fails is
+ * one.
  */
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_RECORD_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_RECORD_H

@@ -4,6 +4,8 @@
  * divvy-probe calls only the driver. PyTorch also loads NVIDIA's runtime and cuBLAS, which may
  * behave differently, above all under the CUDA shim. Its job runs in a share of
  * VERIFY_SHIM_SHARE_BYTES, prints one line of JSON, and exits when its input ends.
+ *
+ * Where Divvy trims PyTorch's cache, the job also fills that cache, which must then shrink.
  */
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_TORCH_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_TORCH_H

@@ -3,6 +3,9 @@
  *
  * No single key destroys anything. Cancelling asks first, and the question is bound to the jobs
  * that it names, whatever happens to the list meanwhile.
+ *
+ * The caller discards the keys that arrived before the question, so that pasted text cannot answer
+ * it.
  */
 #ifndef DIVVY_CMD_TOP_MODEL_KEYS_H
 #define DIVVY_CMD_TOP_MODEL_KEYS_H
