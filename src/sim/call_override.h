@@ -4,6 +4,10 @@
  * The table is part of the machine's state. `divvy-sim answer` and the `answers:` map of GPU model
  * files fill it; sim/lib/entry_points.h applies it. At most one entry matches a function and a GPU.
  *
+ * An override for one GPU applies to NVML calls on that GPU or its MIG instances, to NVML calls
+ * that name no GPU, and to the CUDA calls of processes that can see the GPU. A function is missing
+ * from the library only if all GPUs have that override.
+ *
  *     struct sim_override a;
  *     rc = sim_override_parse("nvmlDeviceSetMigMode", "NO_PERMISSION,delay:200", &a, e);
  *     a.gpus = 1u << 3;

@@ -6,6 +6,8 @@
  * file that has operators or variables. The job is named after the program, not after bash.
  *
  *     { "cd src && python3 train.py" }  ->  { "bash", "-c", "cd src && python3 train.py" }
+ *
+ * A container's command is left as it is, because the image's entry point may expect such words.
  */
 #ifndef DIVVY_CLIENT_SUBMIT_SHELL_COMMAND_H
 #define DIVVY_CLIENT_SUBMIT_SHELL_COMMAND_H

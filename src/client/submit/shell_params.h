@@ -6,6 +6,10 @@
  *
  *     run --tag '{tag}' >{tag}.log
  *     run --tag ''"$DIVVY_PARAM_tag"'' >"$DIVVY_PARAM_tag".log
+ *
+ * A placeholder in or after a here-document is refused, because its quoting is unknown there. So is
+ * a value such as a[$(command)] in a line that may calculate, because bash's arithmetic would run
+ * that command however it is quoted.
  */
 #ifndef DIVVY_CLIENT_SUBMIT_SHELL_PARAMS_H
 #define DIVVY_CLIENT_SUBMIT_SHELL_PARAMS_H

@@ -1,4 +1,8 @@
-/* trace_request.h - reads what a job requested from a row of a table. Internal to core/replay. */
+/*
+ * trace_request.h - reads what a job requested from a row of a table. Internal to core/replay.
+ *
+ * If the map gives gpu_compute a unit, a value above 1 is a number of GPUs, and is rounded up.
+ */
 #ifndef DIVVY_CORE_REPLAY_TRACE_REQUEST_H
 #define DIVVY_CORE_REPLAY_TRACE_REQUEST_H
 

@@ -6,6 +6,9 @@
  * the API have the same JSON object, which omits a missing line:
  *
  *     {"last_line": "cleaning up", "log_error": "ValueError: loss is NaN"}
+ *
+ * The file is in the job's directory, so nothing is recorded while the disk of the state directory
+ * is full.
  */
 #ifndef DIVVY_HOST_JOBDIR_OUTPUT_RESULT_H
 #define DIVVY_HOST_JOBDIR_OUTPUT_RESULT_H

@@ -3,6 +3,9 @@
  *
  * It has at most one server. The server, and with -d the daemon itself, are forks that execute
  * nothing, so base/subprocess.h is not used.
+ *
+ * The server uses 28 MiB of GPU memory. Its clients run concurrently, each at up to its active
+ * thread percentage, and together take turns with other processes.
  */
 #ifndef DIVVY_SIM_MPS_DAEMON_H
 #define DIVVY_SIM_MPS_DAEMON_H

@@ -8,6 +8,9 @@
  *     mail_add_hooks("END,FAIL", "ann@example.org", &spec, e);
  *
  * No I/O.
+ *
+ * An array's single mail at its end knows only how many tasks did not complete, so TIME_LIMIT is
+ * the same as FAIL there.
  */
 #ifndef DIVVY_SLURM_OPTIONS_MAIL_H
 #define DIVVY_SLURM_OPTIONS_MAIL_H

@@ -15,6 +15,9 @@
  *     work_us     queued work per GPU
  *
  * job_numbers.h adds the range of the server's job IDs.
+ *
+ * Queued work is the remaining requested GPU time, with a slice or a share as a quarter of a GPU.
+ * It includes the running jobs, except for a single job that starts now.
  */
 #ifndef DIVVY_CMD_DIVVY_REMOTE_OFFER_H
 #define DIVVY_CMD_DIVVY_REMOTE_OFFER_H

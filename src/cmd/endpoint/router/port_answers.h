@@ -3,6 +3,9 @@
  *
  * Each appends a whole response to `out`. None names a model that the request's key does not admit
  * to, and none shows whether such a model exists.
+ *
+ * The paths /, /models, /v1/models and /api/tags list the models. An entry has the fields that its
+ * server reports, and otherwise `created` is 0 and `owned_by` is "divvy".
  */
 #ifndef DIVVY_CMD_ENDPOINT_ROUTER_PORT_ANSWERS_H
 #define DIVVY_CMD_ENDPOINT_ROUTER_PORT_ANSWERS_H

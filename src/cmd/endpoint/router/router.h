@@ -9,6 +9,9 @@
  *
  * With --keys alone, a body is streamed as usual. A NULL router does nothing, so the loop and the
  * exchanges call these functions unconditionally.
+ *
+ * A model that no service has goes to the first server that lists it. If two servers list it with a
+ * different `root`, they are different models, and the request gets 400.
  */
 #ifndef DIVVY_CMD_ENDPOINT_ROUTER_ROUTER_H
 #define DIVVY_CMD_ENDPOINT_ROUTER_ROUTER_H

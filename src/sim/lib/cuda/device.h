@@ -4,6 +4,9 @@
  * While it has a context or memory on a device, the process is registered
  * (sim/gpu_process_registry.h) with its memory and load, so that NVML lists it and the device's MIG
  * instance cannot be destroyed.
+ *
+ * cuInit fails with error 100 on a vGPU host, whose driver has no CUDA. It fails with error 999 if
+ * dev/nvidia-uvm cannot be opened, or lacks the major number that proc/devices lists.
  */
 #ifndef DIVVY_SIM_LIB_CUDA_DEVICE_H
 #define DIVVY_SIM_LIB_CUDA_DEVICE_H
