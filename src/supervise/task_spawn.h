@@ -14,6 +14,11 @@
  * set, groups, GID, UID (verified), no_new_privs, descriptors, working directory, output. The user's
  * files are opened as the user. base/subprocess.h does none of this: it runs programs as the caller,
  * outside the job.
+ *
+ * Unless the site allows setuid programs, the bounding set loses SYS_ADMIN, MKNOD, SYS_MODULE,
+ * SYS_RAWIO, BPF, PERFMON, SYS_PTRACE and SYS_BOOT, even for root. SYS_ADMIN would bypass the
+ * capability nodes that isolate slices, and mknod, modules or BPF programs would bypass the device
+ * filter. Rootless podman keeps SYS_ADMIN in the set, because newuidmap needs it.
  */
 #ifndef DIVVY_SUPERVISE_TASK_SPAWN_H
 #define DIVVY_SUPERVISE_TASK_SPAWN_H

@@ -12,6 +12,9 @@
  *
  *     AUTO(job_snapshot) struct job_snapshot snapshot = { .dir = NULL };
  *     job_snapshot_apply(session, &snapshot, &spec, e);   // for each job; the first copies the files
+ *
+ * Editable installations are looked for in the command's own environment, the active one, the
+ * project's .venv and ~/.local. Their copies are added to PYTHONPATH, which precedes them.
  */
 #ifndef DIVVY_CLIENT_SUBMIT_SNAPSHOT_JOB_H
 #define DIVVY_CLIENT_SUBMIT_SNAPSHOT_JOB_H

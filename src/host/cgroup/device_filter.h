@@ -17,6 +17,10 @@
  *
  * Program generation is separate from loading, so that an unprivileged unit test can interpret the
  * program. For the context and access bits, see struct bpf_cgroup_dev_ctx in linux/bpf.h.
+ *
+ * A grant does not override a node's file permissions, as on /dev/dri. The driver's
+ * NVreg_DeviceFileMode and NVreg_DeviceFileGID cannot replace a filter: a job has its owner's UID
+ * and groups, so whatever locks the owner out locks the job out too.
  */
 #ifndef DIVVY_HOST_CGROUP_DEVICE_FILTER_H
 #define DIVVY_HOST_CGROUP_DEVICE_FILTER_H

@@ -9,6 +9,8 @@
  *     filter_rules_add_policy(&r, &policy);
  *     filter_rules_add_cgroup(&r, "/divvy.slice", inode);
  *     insns = filter_rules_program(&r, &count);
+ *
+ * Devices are matched by number, so another path or a rootless container makes no difference.
  */
 #ifndef DIVVY_HOST_FILTER_RULES_H
 #define DIVVY_HOST_FILTER_RULES_H

@@ -5,6 +5,11 @@
  * (room_gres.h) that Slurm schedules by. It
  * works as job_submit.lua, or loaded with dofile() at the end of a site's own script. A script is
  * the site's tables, followed by static_types.lua and job_submit_functions.lua. Pure.
+ *
+ * Slurm applies its settings per GPU only to the GRES gpu, so the script applies them to slices.
+ * --mem-per-gpu and --cpus-per-gpu count for each slice, and a default counts for the fraction of a
+ * GPU that the slices take. If a waiting job has the default CPUs, they grow with its request,
+ * because Slurm does not tell a default from a number that the user chose.
  */
 #ifndef DIVVY_SLURM_CONF_JOB_SUBMIT_H
 #define DIVVY_SLURM_CONF_JOB_SUBMIT_H

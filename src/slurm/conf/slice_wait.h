@@ -11,6 +11,10 @@
  *         switch (slurm_wait_decide(&job, reservations, "gpu01", 60, 61)) ...
  *
  * No I/O.
+ *
+ * A job reaches a fragmented node if its slice fits on no node, or if several jobs start at the
+ * same moment. Divvy places the jobs that wait on a node together, but does not know those that are
+ * still in Slurm's queue. A requeued job returns with its own time limit, without the added wait.
  */
 #ifndef DIVVY_SLURM_CONF_SLICE_WAIT_H
 #define DIVVY_SLURM_CONF_SLICE_WAIT_H

@@ -5,6 +5,9 @@
  * descendant of the supervisor, or it would count as a process of the job where cgroups are missing.
  * It therefore also returns the results if the supervisor is killed. It executes no program, so
  * base/subprocess.h is not used.
+ *
+ * It refreshes the links at least every 30 seconds. Within that time, a new result appears in the
+ * project, and a file follows its link if that was moved.
  */
 #ifndef DIVVY_SUPERVISE_SNAPSHOT_SNAPSHOT_KEEPER_H
 #define DIVVY_SUPERVISE_SNAPSHOT_SNAPSHOT_KEEPER_H

@@ -4,6 +4,11 @@
  * Once slurm.conf names the filter, sbatch and srun fail on a machine without the file. So a site
  * gets it only while a static type is translated (static_types.h). The part is a marked block after
  * the site's own functions, not a second file, which a configless site would not distribute. Pure.
+ *
+ * The filter runs in srun, so it decides what an untyped gpu means before the site's job_submit.lua
+ * can change the partition. In a job that has only slices, a step's untyped request selects among
+ * those. The filter learns them from DIVVY_SLURM_SLICES, or in the shell of salloc from one call of
+ * scontrol.
  */
 #ifndef DIVVY_SLURM_CONF_LUA_CLI_FILTER_H
 #define DIVVY_SLURM_CONF_LUA_CLI_FILTER_H
