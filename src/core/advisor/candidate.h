@@ -1,5 +1,9 @@
 /*
  * candidate.h - a layout that the advisor tries, and the GPUs that result from it.
+ *
+ * A pair of layouts for day and night has at most one partitioned GPU at night. It is tried only if
+ * most of the small jobs' GPU hours are submitted by day, and if enough of the other jobs have time
+ * limits that fit into a night, because only those can use a GPU that is whole for one night.
  */
 #ifndef DIVVY_CORE_ADVISOR_CANDIDATE_H
 #define DIVVY_CORE_ADVISOR_CANDIDATE_H

@@ -1,5 +1,9 @@
 /*
  * prediction.h - the waits that a layout would have caused, from replays of the site's jobs.
+ *
+ * On a shared GPU, both replays use the time-slicing model of `divvy replay`. The fast replay
+ * counts only measured mean loads. In the slow one, any other job that leaves a whole GPU has its
+ * peak load, or else full load.
  */
 #ifndef DIVVY_CORE_ADVISOR_PREDICTION_H
 #define DIVVY_CORE_ADVISOR_PREDICTION_H

@@ -1,4 +1,10 @@
-/* internal.h - private state of the bookings module. Include it only within bookings/. */
+/*
+ * internal.h - private state of the bookings module. Include it only within bookings/.
+ *
+ * A change that adds time is checked like a new booking, except that the reserved starts of the
+ * holder's own jobs give way. Running jobs that end with the booking are extended with it. An
+ * unused booking also moves if an unmanaged process takes its GPU.
+ */
 #ifndef DIVVY_DAEMON_BOOKINGS_INTERNAL_H
 #define DIVVY_DAEMON_BOOKINGS_INTERNAL_H
 

@@ -8,6 +8,8 @@
  * that command waits for jobs, it is a window too (drain.h).
  *
  * A window is saved before its request is answered. Its times are wall-clock times.
+ *
+ * A window that a wrong clock has passed over returns when the clock is set back.
  */
 #ifndef DIVVY_DAEMON_MAINTENANCE_WINDOWS_H
 #define DIVVY_DAEMON_MAINTENANCE_WINDOWS_H

@@ -4,6 +4,9 @@
  * A change or a resubmission has them under keys of their own:
  *
  *     {"argv": ["python3", "train.py"], "environment": {"set": ["LR=0.1"], "keep": true}}
+ *
+ * A job whose whole environment is replaced keeps its umask, and the SLURM_ variables of a Slurm
+ * script. They are settings of the submission, and did not come from its shell.
  */
 #ifndef DIVVY_DAEMON_QUEUE_CORRECTIONS_H
 #define DIVVY_DAEMON_QUEUE_CORRECTIONS_H

@@ -18,6 +18,10 @@
  *     json_t *j = cdi_spec(&inv, &f, CDI_KIND);      // NULL: no devices
  *
  * cdi_spec is pure; cdi_facts_read reads files.
+ *
+ * divvyd takes a slice out of its own file before it destroys the slice, and a GPU before it
+ * changes the GPU's MIG mode, because a new slice can reuse the device numbers of an old one. It
+ * deletes the file if it cannot write it.
  */
 #ifndef DIVVY_HOST_GRANT_CDI_H
 #define DIVVY_HOST_GRANT_CDI_H

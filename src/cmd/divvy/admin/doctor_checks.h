@@ -8,6 +8,12 @@
  *
  * What `divvy health` shows is among the facts, and has rules in doctor/rules. Those rules run
  * first, except on a login node: it needs no driver and no divvyd, but Slurm must answer.
+ *
+ * divvyd --check tests programs and PAM with the caller's rights. For a user other than root and
+ * the file's owner, divvy.yaml is therefore only parsed.
+ *
+ * A stopped divvyd is a finding on a configured server and in a personal queue. Any other private
+ * instance may be stopped on purpose, so it gets only a warning.
  */
 #ifndef DIVVY_CMD_DIVVY_ADMIN_DOCTOR_CHECKS_H
 #define DIVVY_CMD_DIVVY_ADMIN_DOCTOR_CHECKS_H

@@ -1,5 +1,9 @@
 /*
  * advise.h - the input and output of `divvy advise`. The decisions are in core/advisor.
+ *
+ * The advice covers one pool, because jobs cannot move between schedulers. If unmanaged processes
+ * account for most of the GPU time, the GPUs in pool `off` are included too. Recorded work keeps
+ * its length: a time limit that is too short for it is raised.
  */
 #ifndef DIVVY_CMD_DIVVY_ADVISE_ADVISE_H
 #define DIVVY_CMD_DIVVY_ADVISE_ADVISE_H

@@ -13,6 +13,10 @@
  *
  * Users keep their entries, and pending jobs outlive an upgrade: the three command lines below
  * must keep working.
+ *
+ * Open connections survive a restart of divvyd, and so do those that wait for their job. If the
+ * connection that submitted the job closes before the job starts, one process stays on the server
+ * to start it.
  */
 #ifndef DIVVY_CMD_DIVVY_IDE_SSH_H
 #define DIVVY_CMD_DIVVY_IDE_SSH_H

@@ -8,6 +8,9 @@
  *
  * Names that start with a dot are unfinished. Everything here blocks, so it is not for the event
  * loop.
+ *
+ * A copy that is dated more than a day ahead counts as older than the newest daily one. A restore
+ * would otherwise prefer it to every later copy.
  */
 #ifndef DIVVY_DAEMON_STORE_BACKUPS_COPIES_H
 #define DIVVY_DAEMON_STORE_BACKUPS_COPIES_H
