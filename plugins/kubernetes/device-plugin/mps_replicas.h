@@ -7,6 +7,8 @@
  *
  * Replacing a server would end its clients. After a change of the settings, a GPU with pods
  * therefore stays as its lease says, and accepts no new pods until they have ended.
+ *
+ * The containers of gpuN share /dev/shm with its server. On the node, that is /dev/shm/divvy-mps/N.
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_MPS_REPLICAS_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_MPS_REPLICAS_H

@@ -12,6 +12,8 @@
  *
  * No slice is created that the node would not offer under the requested name, as with strategy
  * single. The pod gets an event that says so; its name is fixed, so all nodes together create one.
+ *
+ * A pod gets no slice if it has a scheduling gate, is terminating, or was nominated for a node.
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_ON_DEMAND_SLICES_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_ON_DEMAND_SLICES_H

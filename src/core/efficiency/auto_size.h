@@ -13,6 +13,9 @@
  *
  *     estimate = auto_size_after_success(estimate, &allocation, &exit);
  *     job.request = auto_size_request(inv, &job.request, estimate, false);
+ *
+ * The first tasks start beside unmanaged processes only if these are idle and leave three quarters
+ * of a shared GPU. A rerun waits like a request for a whole GPU.
  */
 #ifndef DIVVY_CORE_EFFICIENCY_AUTO_SIZE_H
 #define DIVVY_CORE_EFFICIENCY_AUTO_SIZE_H

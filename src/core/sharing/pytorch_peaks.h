@@ -3,6 +3,9 @@
  *
  * Samples include PyTorch's cache, and miss short peaks. So each process of the job reports the most
  * that its tensors took, and the most that PyTorch reserved. The job can report anything.
+ *
+ * The need is the tensors' peak plus 15% for fragmentation, and at least 512 MiB for CUDA in each
+ * process. Once the hook has stopped in a process, that process's cache counts too.
  */
 #ifndef DIVVY_CORE_SHARING_PYTORCH_PEAKS_H
 #define DIVVY_CORE_SHARING_PYTORCH_PEAKS_H

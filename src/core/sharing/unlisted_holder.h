@@ -2,6 +2,9 @@
  * unlisted_holder.h - the holder that stands for memory for which the driver lists no process.
  *
  * It holds a GPU, or a share of a shared one, while there is much of such memory (outside_use.h).
+ *
+ * In a container, the managed memory of a job without the shim can be mistaken for such memory.
+ * Fewer jobs then start on that GPU.
  */
 #ifndef DIVVY_CORE_SHARING_UNLISTED_HOLDER_H
 #define DIVVY_CORE_SHARING_UNLISTED_HOLDER_H

@@ -4,6 +4,9 @@
  * divvyd cannot see a refused allocation. It attributes any failure to the recall from the warning
  * until shortly after the ceiling has come down (`at_risk_until_boot_us` in a share's record).
  * So it does with an early failure of a later attempt, to which other jobs left too little room.
+ *
+ * A job that has borrowed is also at risk for a minute after a start has lowered its ceiling to
+ * less than twice its peak. The factor allows for short peaks, which the readings miss.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_RECALL_FAILURE_H
 #define DIVVY_DAEMON_ATTEMPTS_RECALL_FAILURE_H

@@ -7,6 +7,11 @@
  *
  * Without cgroups, a job has no default RAM. There the measured RAM is stored in the same way, as
  * needs_mem_bytes. It is counted, but it is no limit.
+ *
+ * A task counts as measured when it completes on a whole GPU. A sibling on another whole GPU then
+ * counts too, if it has reached the same peak and has run three quarters as long. A task that
+ * completes on a part of a GPU is marked as perhaps short of memory once the tasks are known to
+ * differ, or if its peak is more than the margin below the measurement.
  */
 #ifndef DIVVY_DAEMON_JOBS_AUTO_SIZING_H
 #define DIVVY_DAEMON_JOBS_AUTO_SIZING_H

@@ -11,6 +11,9 @@
  *
  *     readmission_request(j);   // when the job returns to the queue
  *     readmission_tick(d);      // before any job is started
+ *
+ * A time limit that an operator has extended is never too long. The owner has the groups that the
+ * user directory lists; a UID without a name keeps those of the submission.
  */
 #ifndef DIVVY_DAEMON_JOBS_READMISSION_H
 #define DIVVY_DAEMON_JOBS_READMISSION_H

@@ -6,6 +6,10 @@
  *
  *     process_tracker_end(&tracker, now_us);
  *     quiet_times_update(&quiet, &tracker);
+ *
+ * This does not protect a loop that moves to another GPU, or that is between two runs when divvyd
+ * restarts or reloads. Nor does it protect a process that `terminate` has warned, or one with at
+ * most 2 GiB on a slice.
  */
 #ifndef DIVVY_DAEMON_UNMANAGED_QUIET_TIME_H
 #define DIVVY_DAEMON_UNMANAGED_QUIET_TIME_H

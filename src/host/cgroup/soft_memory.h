@@ -14,6 +14,8 @@
  *
  * Use is the memory that cannot be reclaimed without swap: anonymous and shared memory, including
  * files in tmpfs, but not the page cache.
+ *
+ * Of several jobs that borrow, the one that is furthest beyond its reservation is stopped first.
  */
 #ifndef DIVVY_HOST_CGROUP_SOFT_MEMORY_H
 #define DIVVY_HOST_CGROUP_SOFT_MEMORY_H

@@ -4,6 +4,9 @@
  * The ID is a hash of the files, and for --freeze also of the commit, so submissions of an unchanged
  * project share one snapshot. It is built under another name, flushed and then renamed, so it is
  * either complete or absent, also after a power failure.
+ *
+ * If a Python file has changed in the current second, the creation waits for the next one, because
+ * Python recognizes a cached .pyc file by its source's size and time in whole seconds.
  */
 #ifndef DIVVY_HOST_SNAPSHOT_CREATE_H
 #define DIVVY_HOST_SNAPSHOT_CREATE_H

@@ -7,6 +7,9 @@
  * directory as root, and links in the image or in a mount can lead those paths anywhere in the
  * container. The paths are therefore not checked. Instead, of the host's directories that the user
  * chooses, only their own are writable in the container, so root can create nothing in the others.
+ *
+ * Their --tmpfs may have only size, mode, uid, gid, nr_inodes, ro, rw, exec, noexec, nosuid and
+ * nodev. They cannot use MPS, because it needs the host's /dev/shm.
  */
 #ifndef DIVVY_SUPERVISE_CONTAINER_DOCKER_RIGHTS_H
 #define DIVVY_SUPERVISE_CONTAINER_DOCKER_RIGHTS_H

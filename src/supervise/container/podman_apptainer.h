@@ -17,6 +17,11 @@
  *     container_run_argv(s, 0, &h, &argv, e);
  *     … execve(h.program, argv, container_environment(env, s, 0, &h)) …
  *     container_remove(s, &tree);
+ *
+ * Root gets no container, because rootful podman needs privileges that no job has. Subordinate IDs
+ * from /etc/subuid work. NVIDIA_VISIBLE_DEVICES is "void", so that NVIDIA's legacy hook adds no
+ * devices. Apptainer shows the host's /dev, where only the device filter restricts it, and gets the
+ * driver's libraries through LD_LIBRARY_PATH, because its images are read-only.
  */
 #ifndef DIVVY_SUPERVISE_CONTAINER_PODMAN_APPTAINER_H
 #define DIVVY_SUPERVISE_CONTAINER_PODMAN_APPTAINER_H

@@ -16,6 +16,9 @@
  *
  *     if (e->limit_us > first_job_allows_us(s, inv, e, NULL, now.boot_us, NULL))
  *         …the job waits…
+ *
+ * A job in its booking need not leave room either, unless its time limit reaches past the booking's
+ * end. A running job cannot take the room by growing its GPU share or its RAM reservation.
  */
 #ifndef DIVVY_CORE_SCHED_LIMITS_FIRST_JOB_H
 #define DIVVY_CORE_SCHED_LIMITS_FIRST_JOB_H

@@ -13,6 +13,8 @@
  * reservations and time windows are respected. Nothing moves if a reserved start would become later.
  *
  * A replica stays on its GPU, which services/replica_placement.h has chosen.
+ *
+ * Start estimates place the waiting jobs one at a time, so a job can start earlier than predicted.
  */
 #ifndef DIVVY_CORE_SCHED_PASSES_LEAVE_ROOM_H
 #define DIVVY_CORE_SCHED_PASSES_LEAVE_ROOM_H

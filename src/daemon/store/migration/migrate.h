@@ -9,6 +9,8 @@
  *     struct migration m = { .db = db, .path = path, .sql = store_migrations, .to = store_version };
  *     migrate_check(db, path, m.to, e);
  *     migrate(&m, dir, e);
+ *
+ * divvyd reports the progress to systemd, which waits for as long as these reports continue.
  */
 #ifndef DIVVY_DAEMON_STORE_MIGRATION_MIGRATE_H
 #define DIVVY_DAEMON_STORE_MIGRATION_MIGRATE_H

@@ -16,6 +16,10 @@
  * knows nothing about the old one's services. Any other missing file says nothing. Nothing is
  * synced, and a copy that cannot be written is removed. Only divvyd can read DIR: specs hold
  * environments.
+ *
+ * A benchmark that is running continues after a restore, and its GPU gets its slices back
+ * afterwards. Release 0.2.0 wrote no copies, so if it ran last, all of this state returns to the
+ * backup's.
  */
 #ifndef DIVVY_DAEMON_STORE_RECOVERY_LIVE_COPIES_H
 #define DIVVY_DAEMON_STORE_RECOVERY_LIVE_COPIES_H
