@@ -92,7 +92,11 @@ void pod_shims_load(struct daemon *d);
 void pod_shims_free(struct pod_shims *all);
 /* Removes the files of the containers that have lost a lease and have no CUDA process. */
 void pod_shims_sweep(struct daemon *d);
-/* After a snapshot: looks for processes that use a pod's GPU without the shim. */
+/*
+ * After a snapshot: looks for processes that use a pod's GPU without the shim. The GPU share of a
+ * Slurm job is treated like that of a pod. divvyd logs such a process, and the GPU is then shown
+ * with soft memory limits.
+ */
 void pod_shims_check_bypass(struct daemon *d);
 void pod_shims_mark(const struct daemon *d, struct inventory_gpu *c);
 void pod_mps_mark(const struct daemon *d, struct inventory_gpu *c);

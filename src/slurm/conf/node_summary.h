@@ -6,6 +6,9 @@
  * node can read it, so it names no user, job name or process: a holder is a Slurm job ID at most,
  * and the reader looks that up in the queue that Slurm shows to them.
  *
+ * Slurm allocates plain GPUs itself, so no job is their holder. The view lists a job on such a GPU,
+ * but does not draw the job on that GPU.
+ *
  * Pure.
  */
 #ifndef DIVVY_SLURM_CONF_NODE_SUMMARY_H
