@@ -18,6 +18,7 @@
  * average over up to a second, so the gate times windows. That time includes the time slices of
  * other processes; core/sharing/gpu_time_arbitration.h says what is charged. A change of the
  * timing also belongs in tests/model/model_gpu_time.c.
+ * The arbiter must also work without NVML.
  *
  * Limitations:
  * - Some waits have no hook: those inside a graph or queued by another thread, small or non-linear

@@ -20,6 +20,8 @@
  * has the driver's SONAME, defines only its hooks, and depends on the real library under a private
  * name, where the loader finds every other function. A version of a hooked function that is newer
  * than the shim reaches the driver unchecked, unless `sharing.strict` hides it.
+ * In cuGetProcAddress, the driver chooses the function too, and the shim replaces the pointer if
+ * it has a hook.
  *
  * A hook's own driver calls may run during a stream capture; see capture_mode.h. For a new CUDA
  * release, regenerate host/cuda/functions.def with scripts/cuda-functions. A test then fails for
