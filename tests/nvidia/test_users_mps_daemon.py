@@ -28,6 +28,7 @@ def test_a_users_daemon_leaves_cuda_working_in_other_jobs(box):
     divvy.configure("cards: {default: {pool: queue, mode: whole}}\n")
     divvy.start()
     control = shutil.copy(CONTROL, box.folder)
+    os.chmod(control, 0o755)
 
     def cuda_in_job(*options):
         command = sys.executable, SOURCE / "tests/nvidia/cuda_devices.py", work
