@@ -46,6 +46,8 @@ static void check_update(const struct world *w, const struct replica *r)
     if (r->state != REPLICA_READY || r->successor)
         return;
     EXPECT(successor);
+    if (!successor)
+        return;
     const struct replica *blocker = controller_update_blocker(&w->state);
     EXPECT(!blocker || !blocker->rejected || r->version == successor->version);
     if (successor->state == REPLICA_READY)
