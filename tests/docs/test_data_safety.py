@@ -47,6 +47,7 @@ CLAIMS = {
         "so are the start and exit records of a job": ["test_start_and_end_are_on_the_disk_when_they_count"],
         "divvyd refuses to start and does not modify the file":
             ["test_a_damaged_store_is_refused_and_left_alone", "test_a_store_that_was_cut_short"],
+        "names the record and the newest backup": ["test_an_unreadable_record_is_reported_and_never_backed_up"],
         "divvyd checks its database and copies it": [RESTORE_KEEPS],
         "The three most recent copies are kept": ["three_private_copies_are_kept_whatever_the_date"],
         "A damaged database never replaces a good copy": ["a_damaged_database_replaces_no_backup"],
