@@ -138,6 +138,12 @@ bool layouts_lock_all_gpus(struct daemon *d);
 
 /* ---- pending_reboots.c ---- */
 
+/*
+ * A job that needs slices can also leave MIG pending on a GPU in mode auto that cannot be reset.
+ * This happens once, and the GPU serves jobs as a whole GPU until the reboot. A job never leaves
+ * the opposite change pending, so MIG is never disabled for a job on such a GPU.
+ */
+
 int pending_reboots_load(struct daemon *d, struct err *e);
 void pending_reboots_done(struct layouts *l);
 /* Does this GPU wait for a reboot? If so, no layout is restored and no job changes its mode. */

@@ -64,7 +64,8 @@ int layout_work_plan(struct layout_work *w, const struct session *s);
 /*
  * Finds the processes on GPUs that are busy or will change their MIG mode (see
  * host/driver/gpu_openers.h). If a mode change needs exclusive access and a process has the GPU
- * open, the verdict becomes LAYOUT_BUSY.
+ * open, the verdict becomes LAYOUT_BUSY. On a GPU that changes its mode without a reset, only the
+ * processes that the driver reports block the change.
  */
 void layout_work_find_holders(struct layout_work *w);
 /*
