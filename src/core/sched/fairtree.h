@@ -8,6 +8,10 @@
  * reached. So all users of an overserved account come after those of an underserved one, whatever
  * their own usage.
  *
+ * With one reservation, the user who ranks first waits no longer than the time limits of two jobs:
+ * one until the job that is already reserved starts, and one until their own reservation is due.
+ * Limits, jobs of a higher tier, bookings and services can add to that.
+ *
  * Ties are resolved as in Slurm. Equal leaves share a rank. A leaf that ties with an inner node
  * goes before it, and the best leaf in that node gets the same rank. The children of tied inner
  * nodes are ranked as if they were siblings. After a tie, as many ranks are skipped as were shared.

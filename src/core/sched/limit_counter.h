@@ -6,6 +6,10 @@
  * group lists the counters of its jobs: those of its account and the ancestors, its QOS and the
  * server, each once for the total and once for the user, but only where a limit is set. So checking
  * a start takes only a few comparisons.
+ *
+ * The key `keep` adds a scope for the long batch jobs. It limits both their compute and their
+ * memory to what the key leaves. For jobs that request whole GPUs, that remainder is therefore
+ * rounded down to whole GPUs.
  */
 #ifndef DIVVY_CORE_SCHED_LIMIT_COUNTER_H
 #define DIVVY_CORE_SCHED_LIMIT_COUNTER_H

@@ -9,6 +9,9 @@
  * - such a job has no reservation of its own;
  * - no job is rejected or stopped because of it.
  *
+ * A waiting user therefore gets capacity only when a running job ends, and max_time bounds how long
+ * that takes.
+ *
  * A user who holds nothing may run one job of any size, so no job waits forever because of its
  * size, and their later jobs leave room for it (limits/first_job.h). If all waiting users are over
  * the limit, it has no effect.

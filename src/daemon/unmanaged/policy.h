@@ -2,6 +2,10 @@
  * policy.h - classifies GPU processes, and decides when to report, warn or terminate unmanaged
  * ones.
  *
+ * The known monitors include DCGM, dcgm-exporter, NVSM and nvidia-persistenced. They are exempt
+ * only as system users, because anybody can give a program such a name. The exemption of a small
+ * MPS server does not extend to its clients.
+ *
  * All functions are pure.
  */
 #ifndef DIVVY_DAEMON_UNMANAGED_POLICY_H

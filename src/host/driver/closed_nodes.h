@@ -5,7 +5,8 @@
  * container. Its flag NO_ATTACH is no substitute: most drivers then find no GPU at all.
  *
  * The function runs in a thread of its own under Landlock (Linux 5.13), which needs no privilege and
- * leaves the rest of the process unrestricted.
+ * leaves the rest of the process unrestricted. Other programs can therefore still open these GPUs,
+ * including the nvidia-smi that Divvy runs to reset another GPU.
  */
 #ifndef DIVVY_HOST_DRIVER_CLOSED_NODES_H
 #define DIVVY_HOST_DRIVER_CLOSED_NODES_H

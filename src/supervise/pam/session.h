@@ -5,7 +5,8 @@
  * divvy-session, as root and outside the tasks' cgroups. It opens the session, reports the
  * resulting resource limits, umask, nice value and environment, and waits. It closes the session
  * and exits when the supervisor calls session_close or dies. Each task applies the reported
- * settings before it switches to the user.
+ * settings before it switches to the user. A session adds a few milliseconds to every start, which
+ * is one reason why `pam` is off by default.
  *
  *     session_open(&session, spec, dir, e); // at most 30 s
  *     … in the child: session_enter(&session, e); …
