@@ -2,6 +2,7 @@
 
 #include <malloc.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/file.h>
@@ -270,6 +271,12 @@ static int timeout_ms(const struct endpoint *p)
     return x->router ? KEYS_POLL_MS : ENDPOINT_HEARTBEAT_MS;
 }
 
+uint64_t endpoint_job_id(void)
+{
+    const char *id = getenv("DIVVY_JOB_ID");
+    return id ? strtoull(id, NULL, 10) : 0;
+}
+
 int endpoint_run(int dir, const struct endpoint_args *args, int take_listener, unsigned port,
                  const struct exchange_limits *limits, struct err *e)
 {
@@ -287,6 +294,7 @@ int endpoint_run(int dir, const struct endpoint_args *args, int take_listener, u
     };
     p.x.status.listening = p.x.status.judges = true;
     p.x.status.port = port;
+    p.x.status.job_id = endpoint_job_id();
     int r = start(&p, e);
     while (r >= 0 && (!p.x.stopping || p.x.count)) {
         struct epoll_event events[EVENTS_MAX];

@@ -14,6 +14,9 @@
 /* Descriptors that are needed besides those of the client connections. */
 #define ENDPOINT_OWN_DESCRIPTORS (16 + SAVED_MODELS_MAX)
 
+/* The job that this process runs as, for its status file; 0 outside a job. */
+uint64_t endpoint_job_id(void);
+
 /*
  * Serves until SIGTERM or SIGINT, then closes `take_listener`, unlocks `dir`, and returns when the
  * open requests have ended. `dir` is the service's directory, and must be the working directory.

@@ -218,7 +218,7 @@ int main(int argc, char **argv)
     if (serve(dir, &s, &e) >= 0)
         return EXIT_SUCCESS;
     log_line(LOG_ERROR, "%s", e.text);
-    struct endpoint_status status = { 0 };
+    struct endpoint_status status = { .job_id = endpoint_job_id() };
     text_fit(status.error, sizeof status.error, e.text);
     if (endpoint_status_write(dir, &status, &e) < 0)
         log_line(LOG_ERROR, "%s", e.text);

@@ -89,14 +89,16 @@ static void note_outcomes(const struct endpoint_status *old, const struct endpoi
         r->seen.failed_us = now_us;
 }
 
-static void read_endpoint(struct service *s, struct replica_runtime *run, int64_t now_us)
+static void read_endpoint(struct service *s, uint64_t job_id, struct replica_runtime *run,
+                          int64_t now_us)
 {
     struct endpoint_observation *seen = &s->state.seen;
     struct endpoint_status status;
     auto_close int dir = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int r = dir < 0 ? -errno : endpoint_status_read(dir, &status, NULL);
-    run->missing = r == -ENOENT;
-    if (r < 0)
+    bool is_anothers = r >= 0 && status.job_id && status.job_id != job_id;
+    run->missing = r == -ENOENT || is_anothers;
+    if (r < 0 || is_anothers)
         return;
     s->endpoint_silent = false;
     service_keep_models(s, dir, now_us);
@@ -166,7 +168,7 @@ static void observe_status(struct service *s, struct replica *r, struct replica_
         run->stale = false;
         watch(s, r, run);
         if (r->number == REPLICA_ENDPOINT)
-            read_endpoint(s, run, now_us);
+            read_endpoint(s, r->job_id, run, now_us);
         else
             read_replica(s, r, run, now_us);
         if (!run->missing)

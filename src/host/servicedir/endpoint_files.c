@@ -247,6 +247,7 @@ static void read_flows(struct fields *status, const char *key, struct endpoint_f
 static const char *const silence_keys[ENDPOINT_SILENCES] = { "silent", "on_trial", "probed" };
 static const char *const turns_names[] = { NULL, "untried", "on", "off" };
 static const struct json_row status_rows[] = {
+    { "job_id", STATUS(job_id) },
     { "listening", STATUS(listening) },
     { "port", STATUS(port), .max = UINT16_MAX },
     { "open", STATUS(open) },

@@ -100,6 +100,11 @@ struct endpoint_flows {
  * and connections without a complete request head are in none of the counts.
  */
 struct endpoint_status {
+    /*
+     * The writer's job; 0 from an endpoint of an earlier release. An endpoint that is being replaced
+     * goes on writing until its signal arrives, which can be after its successor was submitted.
+     */
+    uint64_t job_id;
     bool listening;
     unsigned port;
     unsigned open; /* requests that a replica is serving */

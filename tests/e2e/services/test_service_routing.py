@@ -1,5 +1,7 @@
 """Services that share a port, with the real divvyd."""
 import json
+import os
+import signal
 import threading
 
 import pytest
@@ -82,6 +84,27 @@ def test_keys_change_while_a_request_is_open_and_their_removal_is_reported(box, 
         assert request(port).status == 200
     chat.set("release")
     assert held.completes()
+
+
+@pytest.mark.slow
+def test_new_keys_are_not_reported_as_in_force_while_the_old_endpoint_has_the_port(box, services):
+    port, keys = free_port(), box.folder / "keys"
+    keys.write_text("alice sk-alice-0123456\n")
+    chat = services.apply(slice="1g.10gb", listen=port)
+    chat.run("show", "--wait", "60s")
+    started, = box.divvy.root.glob(f"var/lib/divvy/jobs/{chat.view()['endpoint']['job']}.*/started")
+    supervisor, status = json.loads(started.read_text())["supervisor"]["pid"], chat.directory / "endpoint/status"
+
+    os.kill(supervisor, signal.SIGSTOP)  # so the old endpoint gets its signal late
+    try:
+        chat.apply(slice="1g.10gb", listen=port, keys=str(keys))
+        assert request(port).status == 200
+        until(status.exists, "the old endpoint reports that request")
+        assert not any(chat.view()["endpoint"]["listening"] for _ in range(3))
+    finally:
+        os.kill(supervisor, signal.SIGCONT)
+    chat.run("show", "--wait", "60s")
+    assert ask(port, "chat", "wrong") == (401, 0)
 
 
 @pytest.mark.slow
