@@ -3,6 +3,12 @@
  *
  *     submit --after 17 --label x ./run   ->  submit --dependency afterok:17 --name x ./run
  *     cancel --all                        ->  cancel --mine
+ *     submit --gres gpu:2 --delay 10m     ->  submit --gpus 2 --begin now+10m
+ *
+ * Besides the spellings that divvy(1) lists, --depends-on-all means --dependency, and --stashed and
+ * --paused mean --hold. `change` takes --first, --front and --top for --next, `queue` takes
+ * --states, --status and -s for --state, and `history` takes --limit for --last. Where --all means
+ * --mine, so do -a and the word `all`. `run` ignores -it.
  *
  * Only words that the subcommand would refuse are replaced, so a synonym never makes an abbreviation
  * ambiguous. foreign_option_hint.h explains the options that have no exact equivalent.

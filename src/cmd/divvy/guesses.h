@@ -2,6 +2,7 @@
  * guesses.h - carries out the subcommands of other queues, and ranges of job IDs.
  *
  *     ls           ->  queue
+ *     queue 7      ->  show 7, and likewise history 7
  *     retry 7      ->  submit --again 7, if job 7 has ended
  *     cancel 1-4   ->  cancel 1 3, if those are the caller's unfinished jobs in the range
  *

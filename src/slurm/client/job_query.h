@@ -4,6 +4,8 @@
  * slurmctld forgets a job MinJobAge after its end, by default five minutes. From then on only
  * slurmdbd knows it, if the cluster has one.
  *
+ * Any array may have such tasks, which is why arrays cannot be read while slurmdbd is down.
+ *
  *     AUTO(slurm_jobs) struct slurm_jobs jobs = { .items = NULL };
  *     slurm_jobs_list(&(struct job_filter){ .fold = true }, &jobs, e);
  *
@@ -24,7 +26,10 @@ int slurm_jobs_list(const struct job_filter *f, struct slurm_jobs *jobs, struct 
  */
 int slurm_jobs_get(enum slurm_source source, uint32_t id, struct slurm_jobs *jobs, struct err *e);
 
-/* For a job with `submit_line`: the default file if it exists, or that of -o there or in the script. */
+/*
+ * For a job with `submit_line`: the default file if it exists, or that of -o there or in the
+ * script. It reads the present text of the script, which may have changed since submission.
+ */
 const char *slurm_job_find_output(struct slurm_jobs *jobs, const struct slurm_job *job);
 
 /* Finished attempts, in the order and number that `f` asks for. */

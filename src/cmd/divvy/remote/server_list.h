@@ -2,7 +2,8 @@
  * server_list.h - the servers that --host names.
  *
  * The name `all` stands for the saved list: ~/.config/divvy/hosts, or else /etc/divvy/hosts. Nothing
- * else reads that list, so saving it redirects no other command.
+ * else reads that list, so saving it redirects no other command. With --root or DIVVY_ROOT, the
+ * second file is ROOT/etc/divvy/hosts.
  */
 #ifndef DIVVY_CMD_DIVVY_REMOTE_SERVER_LIST_H
 #define DIVVY_CMD_DIVVY_REMOTE_SERVER_LIST_H
