@@ -5,6 +5,8 @@
  * Only NVML knows it. NVML may list this process under the host's PID, so the process recognizes
  * itself as the entry that appears when it creates a context. If it cannot, contexts are charged an
  * estimate and other overhead is not charged.
+ *
+ * Overhead is measured in cuMemGetInfo, and before allocations of 16 MiB or more.
  */
 #ifndef DIVVY_CUDA_MEMORY_OVERHEAD_H
 #define DIVVY_CUDA_MEMORY_OVERHEAD_H

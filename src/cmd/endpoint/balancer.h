@@ -16,6 +16,10 @@
  * A follow-up in a conversation returns to the replica that has the earlier messages in its cache,
  * unless that one is avoided, or much busier than the best. A conversation asks one thing at a
  * time. While it has a request open, others that begin alike are a batch, and are spread as usual.
+ *
+ * "Much busier" means more than twice the fewest open requests plus four. The conversation then
+ * moves to the least busy replica, and stays there. After a wake, held requests are spread over the
+ * replicas that become ready within 30 seconds (exchange_route.c).
  */
 #ifndef DIVVY_CMD_ENDPOINT_BALANCER_H
 #define DIVVY_CMD_ENDPOINT_BALANCER_H

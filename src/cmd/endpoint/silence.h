@@ -7,6 +7,11 @@
  *
  * A server with few slots queues the probe, so it proves a hang only once no client waits ahead of
  * it. divvyd times each kind of evidence, and decides on a restart (controller/lifecycle.c).
+ *
+ * An answer is a successful response, or more of a stream. Monitoring, tokenizing and WebSockets
+ * are not judged, nor is GET once a replica has been sent a body, because a hung engine's server
+ * still answers those. Ollama's probe can reload a model, so a probe that names one is sent only
+ * after 3 minutes of silence.
  */
 #ifndef DIVVY_CMD_ENDPOINT_SILENCE_H
 #define DIVVY_CMD_ENDPOINT_SILENCE_H

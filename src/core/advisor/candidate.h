@@ -4,6 +4,9 @@
  * A pair of layouts for day and night has at most one partitioned GPU at night. It is tried only if
  * most of the small jobs' GPU hours are submitted by day, and if enough of the other jobs have time
  * limits that fit into a night, because only those can use a GPU that is whole for one night.
+ *
+ * Fixed slices are tried on up to eight different numbers of GPUs. They are not tried beside mode
+ * `auto` if the queue only grows, or if that mode gains enough and leaves almost no waits.
  */
 #ifndef DIVVY_CORE_ADVISOR_CANDIDATE_H
 #define DIVVY_CORE_ADVISOR_CANDIDATE_H

@@ -3,6 +3,8 @@
  *
  * The jobs are replayed without any limit. If that helps enough, and the policy has several, each is
  * lifted alone. The causes are those that thus give half of the gain, or else all of them together.
+ *
+ * It helps enough if jobs end 20 % sooner, or no longer wait for more than 12 hours.
  */
 #ifndef DIVVY_CORE_ADVISOR_LIMIT_CAUSE_H
 #define DIVVY_CORE_ADVISOR_LIMIT_CAUSE_H

@@ -10,6 +10,10 @@
  * Arrivals are a Poisson process. A job runs for 1/4, 3/4 or 2 times the mean, each equally likely,
  * and its time limit is twice the mean. The random numbers come from splitmix64, so a seed gives the
  * same jobs everywhere.
+ *
+ * The queue only grows if more than 2,000 jobs need 5 % more GPUs than there are, even on their
+ * smallest slices or shares. Only enough days for that many generated jobs, and for ten mean run
+ * times, are then replayed.
  */
 #ifndef DIVVY_CORE_ADVISOR_WORKLOAD_H
 #define DIVVY_CORE_ADVISOR_WORKLOAD_H

@@ -17,6 +17,11 @@
  *
  * These processes communicate only through that directory (host/servicedir/servicedir.h), so they
  * keep serving while divvyd is down.
+ *
+ * Servers size their caches by the free memory. On a shared GPU, a launch therefore waits while
+ * another replica's memory grows, unless both have the shim: up to 10 minutes if that one was given
+ * a memory fraction, and otherwise up to a minute. The endpoint's Retry-After is at most half of
+ * sleep_after, so that a replica that starts early is still awake when the client returns.
  */
 #ifndef DIVVY_DAEMON_SERVICES_SERVICES_H
 #define DIVVY_DAEMON_SERVICES_SERVICES_H

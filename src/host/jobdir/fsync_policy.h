@@ -7,6 +7,8 @@
  *
  * The ext2 driver lacks this behaviour but has ext4's magic number in statfs(2). An ioctl that only
  * the ext4 driver implements distinguishes them.
+ *
+ * Linux has that ioctl since 5.4. With an older kernel, the directories are synced on ext4 too.
  */
 #ifndef DIVVY_HOST_JOBDIR_FSYNC_POLICY_H
 #define DIVVY_HOST_JOBDIR_FSYNC_POLICY_H

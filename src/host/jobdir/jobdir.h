@@ -14,8 +14,8 @@
  *   notes      the supervisor's notes for the job's owner, which divvyd stores
  *   exit       written by the supervisor once no process of the attempt is left
  *
- * Invariants. Each file is written once and appears atomically, by rename; only a `stop` with a
- * grace period may be replaced by one without. An attempt with `started` is never started again.
+ * Invariants. Each file appears atomically, by rename, and `spec.json`, `started` and `exit` are
+ * written once. An attempt with `started` is never started again.
  * `exit` is authoritative; the attach socket and inotify are only hints. Starting a supervisor is
  * idempotent: a second one finds the lock or `started`, and exits. Readers ignore unknown fields
  * and accept every version `v` since 1. docs/dev/jobdir.md specifies the format.

@@ -4,6 +4,9 @@
  * The advice covers one pool, because jobs cannot move between schedulers. If unmanaged processes
  * account for most of the GPU time, the GPUs in pool `off` are included too. Recorded work keeps
  * its length: a time limit that is too short for it is raised.
+ *
+ * Unmanaged processes show no waits, so the replay lets each user's processes on a GPU queue for a
+ * GPU of their own.
  */
 #ifndef DIVVY_CMD_DIVVY_ADVISE_ADVISE_H
 #define DIVVY_CMD_DIVVY_ADVISE_ADVISE_H

@@ -3,6 +3,9 @@
  *
  * Alone there is one. The other modes have three: the first tenant beside idle neighbours, then
  * beside a noisy one, and then all tenants with the same work.
+ *
+ * Before each measurement, a kernel runs unmeasured for a tenth of that time. A measurement ends
+ * with the first run that passes its time. The caller's own CUDA_MPS_* variables are removed.
  */
 #ifndef DIVVY_CMD_DIVVY_BENCH_MEASURE_H
 #define DIVVY_CMD_DIVVY_BENCH_MEASURE_H

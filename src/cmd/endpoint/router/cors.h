@@ -3,6 +3,9 @@
  *
  * A browser's preflight has neither a key nor a model, so the port approves it unless every server
  * refuses. The request that follows needs a key, or the approval of the very server that it is for.
+ *
+ * That server may first have to wake. For a preflight, only the servers that are awake are asked.
+ * One behind keys is asked about /v1/models, and its 404 is no refusal.
  */
 #ifndef DIVVY_CMD_ENDPOINT_ROUTER_CORS_H
 #define DIVVY_CMD_ENDPOINT_ROUTER_CORS_H

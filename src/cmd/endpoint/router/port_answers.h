@@ -6,6 +6,9 @@
  *
  * The paths /, /models, /v1/models and /api/tags list the models. An entry has the fields that its
  * server reports, and otherwise `created` is 0 and `owned_by` is "divvy".
+ *
+ * For a list, the servers that are awake have 3 seconds to answer. The others appear with the
+ * models that they last listed without a key of their own. Adapters and other models come last.
  */
 #ifndef DIVVY_CMD_ENDPOINT_ROUTER_PORT_ANSWERS_H
 #define DIVVY_CMD_ENDPOINT_ROUTER_PORT_ANSWERS_H

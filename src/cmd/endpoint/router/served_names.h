@@ -5,6 +5,8 @@
  * request. It asks every new replica for /v1/models, and again every few seconds while there are
  * requests. The name is kept for each replica, because an update can change it. The working
  * directory must be the service's.
+ *
+ * A replica's first request waits up to 5 seconds for its list.
  */
 #ifndef DIVVY_CMD_ENDPOINT_ROUTER_SERVED_NAMES_H
 #define DIVVY_CMD_ENDPOINT_ROUTER_SERVED_NAMES_H

@@ -3,6 +3,9 @@
  *
  * Memory is taken from the GPU in pages of 2 MiB, which allocations of up to 1 MiB share. Its
  * addresses are above those of any process, so a pointer's value tells host and device apart.
+ *
+ * The host cannot dereference managed memory. Allocations, like launches, normally make no system
+ * call, so that the cost of the CUDA shim can be measured beside them.
  */
 #ifndef DIVVY_SIM_LIB_CUDA_MEMORY_MEMORY_H
 #define DIVVY_SIM_LIB_CUDA_MEMORY_MEMORY_H
