@@ -25,8 +25,8 @@ int own_jobs_add_latest(const struct session *s, struct client *c, bool pending_
 
 /*
  * Appends the batch jobs and array tasks that have not ended, in ID order, except for the job in
- * which this process runs. Names on standard error those that were submitted together with them
- * and have already failed.
+ * which this process runs. Names on standard error those that were submitted at most a minute
+ * before them, or later, and have already failed.
  */
 int own_jobs_add_unfinished(const struct session *s, struct client *c, struct job_ids *ret);
 

@@ -52,7 +52,8 @@ int attach_relay(int sock, bool pty, struct job_exit *ret, struct err *e);
  * Like attach_relay with a pty, for a job with --keep-on-hangup. A hangup and the end of input
  * give -EIO and do not reach the job, and an error undoes the terminal modes of the job. With
  * `resume`, this client replaces any other and first gets the job's recent output, and every SIGHUP
- * or SIGTERM counts as a hangup.
+ * or SIGTERM counts as a hangup. Otherwise, a SIGHUP from another process reaches the job only if
+ * the terminal is still open two seconds later.
  */
 int attach_relay_detachable(int sock, bool resume, struct job_exit *ret, struct err *e);
 

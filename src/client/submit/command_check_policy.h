@@ -3,6 +3,10 @@
  *
  * client/submit/command_check.h finds the problem. Only a job that is certain to fail is refused: a
  * missing file can still appear while the job waits, for example because an earlier job builds it.
+ *
+ * So a missing program causes only a warning beside unfinished jobs or an unavailable GPU, with a
+ * prolog or PAM, and with --dependency, --begin, --hold or --on-start. For an interpreter's missing
+ * script, `run` and `submit --wait` always only warn, because they exit as the interpreter does.
  */
 #ifndef DIVVY_CLIENT_SUBMIT_COMMAND_CHECK_POLICY_H
 #define DIVVY_CLIENT_SUBMIT_COMMAND_CHECK_POLICY_H

@@ -2,8 +2,9 @@
  * dependencies.h - what a dependency needs from the jobs that it names.
  *
  * `afterok` and `aftercorr` judge each job by its latest run (store/job_dependencies.h), so a
- * dependent job can wait for a rerun under the ID that it was submitted with. The other kinds judge
- * the named jobs themselves.
+ * dependent job can wait for a rerun under the ID that it was submitted with. `afterany` also
+ * waits for a rerun, unless that has a dependency and may so wait for the dependent job. The other
+ * kinds judge the named jobs themselves.
  *
  *     struct dependency_judge judge = { .daemon = d, .list = &list };
  *     struct dependency_verdict v = dependency_judge_task(&judge, 7);

@@ -5,6 +5,8 @@
  * core/sched/order/next_job.h has the rules. The owner's choice lasts as long as the job. An
  * operator's covers one start of the job as it was requested, so that its owner cannot reuse it:
  * after a requeue, or if the owner requests more, the job is only first among its owner's.
+ *
+ * A single task that is put first also gets the next free slot of its array.
  */
 #ifndef DIVVY_DAEMON_QUEUE_NEXT_JOB_H
 #define DIVVY_DAEMON_QUEUE_NEXT_JOB_H

@@ -3,7 +3,8 @@
  *
  * The files are the source and configuration files on the command line, and the program if a
  * relative path names it. Data is left out, since earlier jobs often write it. A file counts as
- * changed by its time, so nothing is recorded at submission.
+ * changed by its time, so nothing is recorded at submission. A JSON file counts only if its path
+ * marks it as configuration, as in config.json.
  *
  * With --freeze, frozen files are left out, and the project's code in other languages is added.
  */

@@ -14,6 +14,8 @@ notebook takes no GPU, only a cell submits a job, and the launcher outlives it.
 A restart replaces the launcher, and must not give the GPU away before the notebook can ask for it again.
 The old launcher therefore leaves its job running. The new one submits a job at once, and then ends the old one.
 
+Code that an editor runs on its own before the first cell gets an empty reply, and runs when each job starts.
+
 Inside a job that has a GPU, it submits nothing, and becomes ipykernel.
 
 It runs in the user's environment, and may use only what ipykernel depends on.

@@ -4,6 +4,7 @@
  * An offer reserves nothing, so commands that ask at the same moment would all choose one server.
  * The lock is an abstract Unix socket of this host, which leaves no file and ends with its holder.
  * It only improves the choice: a command that cannot get the lock goes on without it.
+ * It waits for a holder for at most three times DIVVY_HOST_TIMEOUT.
  */
 #ifndef DIVVY_CMD_DIVVY_REMOTE_CHOICE_LOCK_H
 #define DIVVY_CMD_DIVVY_REMOTE_CHOICE_LOCK_H

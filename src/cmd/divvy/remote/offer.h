@@ -34,7 +34,7 @@ json_t *offer_of_own_numbers(const struct session *s);
 
 /*
  * Prefers a start now, then fewer neighbors, the earlier estimate, less queued work, and the
- * session's own divvyd.
+ * session's own divvyd. Times within a minute are equal.
  */
 bool offer_is_better(const struct session *s, const json_t *offer, const json_t *other);
 /* The reason for choosing it, to follow the server's name: "which can start the job now". */
