@@ -6,6 +6,9 @@
  *
  *     AUTO(job_snapshot) struct job_snapshot snapshot = { .project.freezes = true };
  *     job_freeze_apply(session, &snapshot, &spec, e);   // for each job; the first copies the files
+ *
+ * The submission names up to eight scripts and settings that are in the command and are not frozen.
+ * Of a sweep, it examines the commands of the first 1,000 tasks.
  */
 #ifndef DIVVY_CLIENT_SUBMIT_FREEZE_JOB_H
 #define DIVVY_CLIENT_SUBMIT_FREEZE_JOB_H

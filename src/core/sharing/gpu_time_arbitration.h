@@ -27,6 +27,9 @@
  * - Idle time is not paid back later, beyond a fraction of a second.
  * - Reports are not trusted. A holder is charged no more than its part of the time in which it had
  *   work in flight, and no less than three quarters of it while it kept another waiting.
+ *
+ * A gate cannot delay work that is already queued. A holder that pauses every few milliseconds can
+ * get less than its guarantee, because restraining the others for it spends the budget.
  */
 #ifndef DIVVY_CORE_SHARING_GPU_TIME_ARBITRATION_H
 #define DIVVY_CORE_SHARING_GPU_TIME_ARBITRATION_H

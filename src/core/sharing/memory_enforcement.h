@@ -16,6 +16,8 @@
  *
  * Invariants: a job within its limit is never warned or terminated. Unknown usage is not a
  * violation and restarts the timers. ENFORCE_TERMINATE is repeated until the job is `ending`.
+ *
+ * A GPU is nearly full if less than 2% of its memory is free.
  */
 #ifndef DIVVY_CORE_SHARING_MEMORY_ENFORCEMENT_H
 #define DIVVY_CORE_SHARING_MEMORY_ENFORCEMENT_H

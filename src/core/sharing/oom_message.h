@@ -2,6 +2,9 @@
  * oom_message.h - recognizes a failed GPU allocation in a program's output.
  *
  * The driver reports such a failure only to the program, so its message is the only evidence.
+ *
+ * It knows the errors of CUDA, PyTorch, JAX, TensorFlow, vLLM, CuPy and NCCL, and those of cuBLAS
+ * and cuDNN that usually mean the same.
  */
 #ifndef DIVVY_CORE_SHARING_OOM_MESSAGE_H
 #define DIVVY_CORE_SHARING_OOM_MESSAGE_H

@@ -7,6 +7,10 @@
  *
  *     outside_use_update(&use, &gpu, &sample);    // with each snapshot
  *     if (outside_verdict(&use) == OUTSIDE_LEAVES_GPU) …
+ *
+ * In a container, the managed memory of a job without the shim can count as outside memory, so
+ * fewer jobs start there. The driver's own memory in a slice is 512 MiB, and in a VM an eighth of
+ * the vGPU's memory more.
  */
 #ifndef DIVVY_CORE_SHARING_OUTSIDE_USE_H
 #define DIVVY_CORE_SHARING_OUTSIDE_USE_H

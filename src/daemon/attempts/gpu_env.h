@@ -8,6 +8,9 @@
  *
  * A share that neither the driver nor the shim limits sees the whole GPU, so frameworks that
  * preallocate a fraction of it are given a fraction that fits the share, unless the user has set one.
+ *
+ * That fraction is three quarters of the share, and less below 2 GiB, since CUDA itself needs
+ * memory. JAX gets none if preallocation is off, because its pool then grows by doubling.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_GPU_ENV_H
 #define DIVVY_DAEMON_ATTEMPTS_GPU_ENV_H

@@ -12,6 +12,9 @@
  * that, when the host is short of RAM (host/cgroup/soft_memory.h).
  *
  * A job costs at most one read of memory.stat per task and second, and no wakeup.
+ *
+ * A reservation grows to the use plus 10%, rounded up to a GiB, or at least to the use. In a
+ * private instance it always grows, because no other user has a claim.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_RAM_GROWTH_H
 #define DIVVY_DAEMON_ATTEMPTS_RAM_GROWTH_H

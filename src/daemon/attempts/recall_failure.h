@@ -7,6 +7,9 @@
  *
  * A job that has borrowed is also at risk for a minute after a start has lowered its ceiling to
  * less than twice its peak. The factor allows for short peaks, which the readings miss.
+ *
+ * A later attempt fails early if it does so within ten minutes, while other jobs leave it less than
+ * twice its earlier peak and less than its maximum.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_RECALL_FAILURE_H
 #define DIVVY_DAEMON_ATTEMPTS_RECALL_FAILURE_H

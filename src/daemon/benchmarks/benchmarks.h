@@ -20,6 +20,8 @@
  * - From then until it is restored, no other job, lease or layout change gets the GPU.
  * - The job is cancelled when the process that submitted it is gone. If divvyd is down or cannot
  *   see that process, the supervisors notice the hangup.
+ *
+ * Without a time limit of its own, a benchmark gets default_time, also under soft_defaults.
  */
 #ifndef DIVVY_DAEMON_BENCHMARKS_BENCHMARKS_H
 #define DIVVY_DAEMON_BENCHMARKS_BENCHMARKS_H

@@ -12,6 +12,9 @@
  * counts too, if it has reached the same peak and has run three quarters as long. A task that
  * completes on a part of a GPU is marked as perhaps short of memory once the tasks are known to
  * differ, or if its peak is more than the margin below the measurement.
+ *
+ * The last task of an array starts second. If it is held or ends unmeasured, the task before it is
+ * measured instead.
  */
 #ifndef DIVVY_DAEMON_JOBS_AUTO_SIZING_H
 #define DIVVY_DAEMON_JOBS_AUTO_SIZING_H

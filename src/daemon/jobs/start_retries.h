@@ -14,6 +14,11 @@
  *     …
  *     if (j->attempt->later && job_runs_again(j))
  *         start_retries_delay(j);     // instead of JOB_EV_CLEARED
+ *
+ * An empty working directory that is not writable counts as a missing mount. A full disk keeps only
+ * jobs with a GPU waiting if the output can be created, since another job may be the one that frees
+ * space. A job with --wait, or from `divvy run`, waits only for a PAM session or for a slice that
+ * replaces a vanished one. With --wait, it also waits for a file system that does not respond.
  */
 #ifndef DIVVY_DAEMON_JOBS_START_RETRIES_H
 #define DIVVY_DAEMON_JOBS_START_RETRIES_H

@@ -9,6 +9,9 @@
  *
  * Each warning names a time, which is saved with the job, so a restart neither repeats nor delays
  * it. A batch job runs again.
+ *
+ * A job is not stopped for a reservation if its QOS could preempt the reserved job, because it
+ * would take the resources back at once.
  */
 #ifndef DIVVY_DAEMON_QUEUE_OVERTIME_H
 #define DIVVY_DAEMON_QUEUE_OVERTIME_H

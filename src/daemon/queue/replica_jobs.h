@@ -7,6 +7,8 @@
  * Users may cancel it, after which its service replaces it, but not hold, requeue or change it.
  *
  * core/sched/services/replica_placement.h says which GPU it gets.
+ *
+ * The limits `pending` and `submits` do not apply to it.
  */
 #ifndef DIVVY_DAEMON_QUEUE_REPLICA_JOBS_H
 #define DIVVY_DAEMON_QUEUE_REPLICA_JOBS_H

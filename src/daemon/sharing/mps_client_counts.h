@@ -8,6 +8,9 @@
  *
  * A job that fails while its server is overfull, or early while it is nearly full, is
  * requeued by attempts/mps_client.h.
+ *
+ * Early means within a minute, and nearly full means room for fewer than 8 clients. That does not
+ * apply to an array's task unless some job has had more clients than planned.
  */
 #ifndef DIVVY_DAEMON_SHARING_MPS_CLIENT_COUNTS_H
 #define DIVVY_DAEMON_SHARING_MPS_CLIENT_COUNTS_H

@@ -10,6 +10,11 @@
  * version: when a GPU becomes shared, a limit is set on an empty cgroup and read back. Jobs wait for
  * the result and then get a driver limit (attempts/gpu_memory_limits.c). The GPU is shown as
  * "memory held" while all of its jobs have one.
+ *
+ * An MPS server's own memory is not given to jobs. New shares avoid a busy GPU. It is busy for 30
+ * seconds after it reaches 50% load or starts an array task, and for 5 seconds after it starts
+ * another batch job. Under the limit of three batch jobs, and in a personal queue, a start counts
+ * for 5 minutes.
  */
 #ifndef DIVVY_DAEMON_SHARING_SHARING_H
 #define DIVVY_DAEMON_SHARING_SHARING_H

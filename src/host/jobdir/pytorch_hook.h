@@ -17,6 +17,9 @@
  * A regular file of the user could fill /run. So `trim` and `peaks-N` are FIFOs of the user. The
  * latter carry nothing but their times. The modification time is the reserved memory, or 0 while
  * unclaimed, and the access time is the memory of the tensors, both in MiB.
+ *
+ * The hook checks ten times a second. It trims if PyTorch holds more than both the share less 512
+ * MiB and 1.25 times the peak of the tensors.
  */
 #ifndef DIVVY_HOST_JOBDIR_PYTORCH_HOOK_H
 #define DIVVY_HOST_JOBDIR_PYTORCH_HOOK_H

@@ -22,6 +22,8 @@
  * The client dies with its supervisor, but dockerd may still complete its request. docker_remove
  * must therefore run before the cgroup is removed: in the supervisor or, if that died, in
  * `divvy-supervise --clear`, which divvyd runs.
+ *
+ * Docker's default seccomp filter applies to the container.
  */
 #ifndef DIVVY_SUPERVISE_CONTAINER_DOCKER_H
 #define DIVVY_SUPERVISE_CONTAINER_DOCKER_H
