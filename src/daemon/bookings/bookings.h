@@ -3,7 +3,8 @@
  *
  * An occurrence goes through these steps:
  * 1. Until it begins, other jobs backfill. If its placement will not be available, the booking
- *    moves to another one, or else gets a warning.
+ *    moves to another one, or else gets a warning. In the last day before it begins, it also moves
+ *    away from jobs that would be in overtime, if it can, so that they need not be stopped.
  * 2. Shortly before it begins, its GPUs are partitioned (partitioning.c).
  * 3. While it lasts, its holder's jobs start in it, ahead of the queue (booked_jobs.c). They are
  *    charged as usual, and the booking is charged for the part that is idle.
