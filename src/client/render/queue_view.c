@@ -15,6 +15,7 @@
 #include "core/job/charge.h"
 #include "core/job/job_array.h"
 #include "core/job/job_field_table.h"
+#include "core/job/job_time.h"
 #include "core/messages/reason.h"
 #include "core/messages/share_usage.h"
 #include "core/job/output/job_notes.h"

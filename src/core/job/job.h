@@ -266,26 +266,6 @@ static inline struct job_label job_label(const struct job_attrs *f)
     return job_label_of(f->id, f->array_id, f->array_index);
 }
 
-/*
- * The length by which a job is admitted, classed as short or long, and fitted to deadlines and time
- * windows; 0: unlimited. Its time limit, on which reservations and backfill rely, may be longer.
- */
-static inline int64_t job_nominal_us(const struct job_attrs *f)
-{
-    return f->nominal_us ? f->nominal_us : f->limit_us;
-}
-
-/*
- * Did more than `us` of its nominal length remain when its time limit was last set? A job without
- * --time that had run for that length by then is judged by its whole time limit.
- */
-static inline bool job_is_longer(const struct job_attrs *f, int64_t us)
-{
-    if (f->soft_time && f->nominal_us && f->spent_us >= f->nominal_us)
-        return f->limit_us <= 0 || f->limit_us > us;
-    return job_nominal_us(f) <= 0 || job_nominal_us(f) - f->spent_us > us;
-}
-
 /* A sweep is a batch file, an array or else one job, and has the ID of its first job. */
 static inline uint64_t job_sweep_id(const struct job_attrs *f)
 {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/job/job_time.h"
 #include "core/sched/long_jobs.h"
 
 static uint64_t query_hash(const struct request *r, const struct node_need *requested)

@@ -6,6 +6,7 @@
 
 #include "base/macros.h"
 #include "core/job/charge.h"
+#include "core/job/job_time.h"
 #include "core/plan/fit_test.h"
 #include "core/sched/long_jobs.h"
 #include "core/sched/internal.h"

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/macros.h"
 #include "base/text.h"
+#include "core/job/job_time.h"
 #include "core/sched/internal.h"
 
 /* By jobs of the default QOS: a QOS that only urgent jobs preempt still locks others out. */

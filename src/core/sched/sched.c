@@ -9,6 +9,7 @@
 #include "base/macros.h"
 #include "base/text.h"
 #include "core/job/charge.h"
+#include "core/job/job_time.h"
 #include "core/sched/sizing/larger_allocation.h"
 #include "core/sched/long_jobs.h"
 #include "core/sched/internal.h"

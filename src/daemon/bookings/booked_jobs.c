@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "core/job/job_time.h"
 #include "core/sched/overtime/overtime.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/job_log.h"

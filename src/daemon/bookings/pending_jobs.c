@@ -1,5 +1,6 @@
 /* What bookings mean for a pending job: its time limit, its reason and its expected start. */
 #include "core/sched/spare/spare_demand.h"
+#include "core/job/job_time.h"
 #include "daemon/bookings/internal.h"
 
 #include <inttypes.h>

@@ -1,6 +1,7 @@
 /* Builds the `divvy why` explanation of a pending job, one labelled row at a time. */
 #include "base/macros.h"
 #include "base/strv.h"
+#include "core/job/job_time.h"
 #include "core/sched/spare/spare_demand.h"
 #include "daemon/handlers/internal.h"
 #include "daemon/gpus/gpus.h"

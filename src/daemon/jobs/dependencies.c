@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "core/job/job_time.h"
 #include "daemon/jobs/internal.h"
 
 /* Returns false if the database has no job that `item` names. */

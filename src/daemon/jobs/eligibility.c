@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/job/job_time.h"
 #include "daemon/events/changes.h"
 #include "base/log.h"
 #include "daemon/jobs/dependencies.h"

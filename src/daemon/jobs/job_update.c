@@ -7,6 +7,7 @@
 
 #include "base/macros.h"
 #include "core/job/job_field_table.h"
+#include "core/job/job_time.h"
 #include "core/sched/extension/default_time.h"
 #include "core/sched/extension/time_extension.h"
 #include "core/sched/order/next_job.h"
@@ -102,11 +103,6 @@ int job_set_next(struct job *j, int64_t next_wall_us, bool of_all, struct err *e
 bool job_clock_runs(const struct job *j)
 {
     return j->state == JOB_RUNNING && j->attempt->started_boot_us;
-}
-
-bool job_limit_exceeds(const struct job_attrs *f, int64_t length_us)
-{
-    return !f->limit_us || f->limit_us > length_us;
 }
 
 int64_t job_spent_us(const struct job *j)

@@ -302,8 +302,6 @@ int64_t job_pending_bound_us(const struct job *j);
 int64_t job_spent_us(const struct job *j);
 /* True if the job is running, and the boot time of its start is known. */
 bool job_clock_runs(const struct job *j);
-/* True if the job's time limit is longer than `length_us`, or if it has none. */
-bool job_limit_exceeds(const struct job_attrs *f, int64_t length_us);
 /* True if a scheduling cycle has seen the GPUs and all changes so far. */
 bool jobs_schedule_is_current(const struct daemon *d);
 /* sched_apply_default_time, with max_time. The job's deadline also caps its limit. */

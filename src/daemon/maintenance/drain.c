@@ -1,6 +1,7 @@
 #include "daemon/maintenance/drain.h"
 
 #include "base/macros.h"
+#include "core/job/job_time.h"
 #include "core/sched/overtime/overtime.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"

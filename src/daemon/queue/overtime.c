@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/macros.h"
+#include "core/job/job_time.h"
 #include "core/messages/reason.h"
 #include "core/sched/overtime/overtime.h"
 #include "daemon/attempts/attempts.h"

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/macros.h"
+#include "core/job/job_time.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_env.h"
 #include "daemon/bookings/bookings.h"

@@ -6,6 +6,7 @@
 #include "base/location/id_prefix.h"
 #include "base/log.h"
 #include "base/macros.h"
+#include "core/job/job_time.h"
 #include "core/messages/reason.h"
 #include "core/messages/timestamp.h"
 #include "core/sched/extension/time_extension.h"

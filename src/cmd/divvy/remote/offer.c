@@ -14,6 +14,7 @@
 #include "cmd/divvy/remote/job_numbers.h"
 #include "cmd/divvy/remote/same_files.h"
 #include "core/job/job_params.h"
+#include "core/job/job_time.h"
 #include "core/messages/markers.h"
 
 #define EQUAL_WITHIN_US CLOCK_MINUTE /* estimates and amounts of work that count as a tie */

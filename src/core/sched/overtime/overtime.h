@@ -21,12 +21,6 @@
 
 struct booking;
 
-/* True for a job without --time that may run beyond its nominal length. */
-static inline bool job_has_overtime(const struct job_attrs *f)
-{
-    return f->soft_time && job_nominal_us(f) != f->limit_us;
-}
-
 enum overtime_cause {
     OVERTIME_NONE = 0,
     OVERTIME_BOOKING,

@@ -2,6 +2,7 @@
 
 #include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
+#include "core/job/job_time.h"
 #include "core/sched/internal.h"
 #include "core/sched/long_jobs.h"
 

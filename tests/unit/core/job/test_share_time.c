@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "core/job/share_time.h"
+#include "core/job/job_time.h"
 #include "lib/assert_range.h"
 
 #define HOUR CLOCK_HOUR
