@@ -6,6 +6,7 @@
  *     DIVVY_TEST_SEED=N model_idle    repeats a run
  */
 #include "lib/random.h"
+#include "core/job/job_time.h"
 #include "lib/queued_server.h"
 #include "core/plan/fit_test.h"
 #include "core/sched/extension/default_time.h"
@@ -71,7 +72,11 @@ static void submit(struct dice *d, uint64_t id)
     if (kind > 5)
         job.request = ask_gpus(1 + (uint32_t)dice_below(d, 3) / 2);
     if (job.limit_us == 7 * CLOCK_DAY && has_soft_defaults && dice_bool(d))
-        sched_apply_default_time(queue, &job.facts, CLOCK_DAY, job.limit_us);
+        job_time_on_default(
+            &job.facts,
+            &(struct job_time_default){ true, CLOCK_DAY,
+                                        sched_max_time_us(queue, &job.facts, job.limit_us) },
+            0);
     if (place_possible(&inv, &job.request, NULL, NULL) == PLACE_NEVER || hand_in(&job, NULL) < 0)
         return;
     limits[id] = job.limit_us;

@@ -200,7 +200,7 @@ struct job_attrs {
     gid_t gid;
     const char *user, *account, *qos, *name;
     struct request request;
-    int64_t limit_us;   /* wall time limit; 0: none */
+    int64_t limit_us;   /* wall time limit; 0: none. job_time.h owns the members about time. */
     int64_t nominal_us; /* see job_nominal_us; 0: the same as limit_us */
     int64_t bound_us;   /* how far limit_us may grow (share_time.h); 0: it does not */
     uint64_t mem_bytes; /* requested host memory per task; 0: not requested */

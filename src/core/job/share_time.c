@@ -39,15 +39,6 @@ int64_t share_time_bound_us(int64_t stated_us, int64_t allowed_us)
     return MAX_OF(stated_us, allowed_us ? MIN_OF(bound_us, allowed_us) : bound_us);
 }
 
-void share_time_as_scheduled(struct job_attrs *job)
-{
-    if (!job->bound_us)
-        return;
-    job->nominal_us = job->limit_us;
-    job->spent_us += job->extended_us;
-    job->limit_us = MAX_OF(job->limit_us, job->bound_us);
-}
-
 double share_time_loss(const struct share_load *l)
 {
     if (!l->split_known)

@@ -32,11 +32,6 @@ bool share_time_applies(const struct job_attrs *job);
 bool share_time_may_share(const struct inventory *inv, const struct request *r);
 /* Returns the bound, which is at least `stated_us`. `allowed_us` caps it; 0: nothing does. */
 int64_t share_time_bound_us(int64_t stated_us, int64_t allowed_us);
-/*
- * Turns a job into what the scheduler needs: its limit_us becomes its bound_us, and its nominal
- * length the present limit, of which extended_us does not make it long. No effect without a bound.
- */
-void share_time_as_scheduled(struct job_attrs *job);
 
 /* The load of one GPU that the job shares with others, in percent. */
 struct share_load {

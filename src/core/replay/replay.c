@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "core/gpu/gpu_model_match.h"
 #include "core/job/charge.h"
+#include "core/job/job_time.h"
 #include "core/job/share_time.h"
 #include "core/plan/predict_inventory.h"
 #include "core/sched/bookings/sched_bookings.h"
@@ -31,7 +32,7 @@ struct running {
     double contention; /* the further slowdown by the other jobs on a shared GPU */
     int64_t since_us;
     bool overtime;           /* it has no --time, and this attempt has run for its nominal length */
-    int64_t bound_us;        /* while it is pending; see job_attrs */
+    int64_t queued_bound_us; /* its bound_us while it is pending */
     struct share_time share; /* stated_us is 0 unless its limit allows for its neighbors */
     double loss;             /* for that, since share.ran_us */
     uint64_t attempt;
@@ -161,6 +162,17 @@ static int64_t share_bound_us(const struct world *w, const struct job_attrs *j)
     return share_time_bound_us(j->limit_us, p->max_time_us);
 }
 
+static void set_time(const struct world *w, size_t job, struct job_attrs *j)
+{
+    struct job_time_default usual = { .soft = true,
+                                      .default_us = soft_nominal_us(w, job),
+                                      .longest_us = limit_of(w, job) };
+    job_time_on_submitted(j, usual.default_us ? 0 : usual.longest_us, false);
+    if (usual.default_us)
+        job_time_on_default(j, &usual, w->now.wall_us);
+    job_time_on_bound(j, share_bound_us(w, j));
+}
+
 static struct sched_job as_scheduled(const struct world *w, size_t job,
                                      const struct known_request *request)
 {
@@ -175,14 +187,10 @@ static struct sched_job as_scheduled(const struct world *w, size_t job,
                            .mem_bytes = t->mem_bytes,
                            .cpu_milli = t->cpu_milli,
                            .nice = t->nice,
-                           .limit_us = limit_of(w, job),
-                           .nominal_us = soft_nominal_us(w, job),
-                           .soft_time = soft_nominal_us(w, job) > 0,
                            .attached = t->attached,
                            .submit_us = w->now.boot_us };
     j.request.mps_uid = j.request.mps ? j.uid : 0;
-    j.bound_us = share_bound_us(w, &j.facts);
-    share_time_as_scheduled(&j.facts);
+    set_time(w, job, &j.facts);
     sched_fit_long_job(w->queue, &w->inv, &j);
     return j;
 }
@@ -204,7 +212,7 @@ static void submit(struct world *w, size_t job)
     w->result->capped += limit_of(w, job) < t->limit_us;
     w->result->any_type += t->request.gpu[0] && !text_same(t->request.gpu, j.request.gpu);
     w->running[job].left_us = t->run_us;
-    w->running[job].bound_us = j.bound_us;
+    w->running[job].queued_bound_us = j.bound_us;
     sched_add(w->queue, &j);
 }
 
@@ -249,7 +257,7 @@ static void set_overtime(struct world *w, size_t job, bool overtime)
         return;
     struct sched_job j = as_scheduled(w, job, look_up_request(w, job));
     w->running[job].overtime = overtime;
-    j.spent_us = overtime ? j.nominal_us : 0;
+    job_time_on_limit_set(&j.facts, j.limit_us, overtime ? job_nominal_us(&j.facts) : 0);
     j.submit_us = w->trace->jobs[job].submit_us - w->origin_us + BOOT_US;
     sched_change_time_limit(w->queue, &j);
 }
@@ -307,10 +315,10 @@ static int64_t begin_share_time(struct world *w, size_t job, const struct placem
     bool has_share = place->count && place->items[0].kind == ALLOCATION_SHARE;
     run->share = (struct share_time){ .stated_us = 0 };
     run->loss = 0;
-    if (!run->bound_us || !has_share)
+    if (!run->queued_bound_us || !has_share)
         return limit_of(w, job);
     run->share.stated_us = limit_of(w, job);
-    run->share.most_us = MIN_OF(run->bound_us, sched_longest_limit_us(w->queue, job + 1));
+    run->share.most_us = MIN_OF(run->queued_bound_us, sched_longest_limit_us(w->queue, job + 1));
     run->share.most_us = MAX_OF(run->share.most_us, run->share.stated_us);
     return run->share.most_us;
 }
@@ -318,7 +326,7 @@ static int64_t begin_share_time(struct world *w, size_t job, const struct placem
 static void set_bound(struct world *w, size_t job, int64_t bound_us)
 {
     struct sched_job j = as_scheduled(w, job, look_up_request(w, job));
-    j.limit_us = bound_us;
+    job_time_on_bound(&j.facts, bound_us);
     j.submit_us = boot_of(w, w->trace->jobs[job].submit_us);
     sched_change_time_limit(w->queue, &j);
 }
@@ -354,7 +362,7 @@ static void start(struct world *w, const struct sched_decision *d)
     plan_end(w, job);
     time_slicing_mark_busy(&w->slicing, &w->inv, w->now.boot_us);
     sched_start(w->queue, d->job_id, &d->place, r->share_ppm, w->now.boot_us);
-    if (limit < run->bound_us)
+    if (limit < run->queued_bound_us)
         set_bound(w, job, limit);
 }
 
@@ -464,8 +472,8 @@ static void preempt(struct world *w, size_t job)
     int64_t ran = w->now.boot_us - run->since_us;
     simulate_job_end(&w->inv, job + 1, w->now.boot_us);
     set_overtime(w, job, false);
-    if (run->bound_us)
-        set_bound(w, job, run->bound_us);
+    if (run->queued_bound_us)
+        set_bound(w, job, run->queued_bound_us);
     sched_requeue(w->queue, job + 1, w->now.boot_us);
     run->attempt++;
     count_progress(run, w->now.boot_us);

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "core/job/api_views.h"
+#include "core/job/job_time.h"
 #include "core/job/unmanaged_session.h"
 #include "core/replay/trace.h"
 
@@ -31,7 +32,7 @@ static int add_job(json_t *j, struct trace *t, struct err *e)
     if (r < 0)
         return r;
     struct trace_job job = { .id = v.id, .request = v.request };
-    job.limit_us = v.soft_time ? 0 : v.limit_us - v.extended_us;
+    job.limit_us = job_stated_us(&v.facts);
     bool ran = v.start_wall_us && v.end_wall_us;
     job.mem_bytes = v.mem_bytes;
     job.cpu_milli = v.cpu_milli;

@@ -58,7 +58,9 @@ static bool has_length(const struct fit_query *q, bool long_job, const struct wi
 /* No service lacks a name, so it holds no window. */
 static struct window_user window_user_of(const struct sched_job *job)
 {
-    int64_t nominal_us = job->nominal_us == job->limit_us ? 0 : job->nominal_us;
+    int64_t nominal_us = job_nominal_us(&job->facts);
+    if (nominal_us == job_reserved_us(&job->facts))
+        nominal_us = 0;
     return (struct window_user){ .holder.kind = WINDOW_SERVICE,
                                  .nominal_us = nominal_us,
                                  .yields = job_has_overtime(&job->facts) };

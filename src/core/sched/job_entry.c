@@ -7,6 +7,7 @@
 
 #include "base/macros.h"
 #include "base/text.h"
+#include "core/job/job_time.h"
 #include "core/sched/internal.h"
 
 #define BLOCK 256 /* entries per allocation */
@@ -57,8 +58,9 @@ int64_t entry_nominal_ends_us(const struct entry *e)
 
 void entry_set_lengths(struct entry *e, const struct job_attrs *job)
 {
-    e->limit_us = job->limit_us > 0 ? job->limit_us : INT64_MAX;
-    e->nominal_us = job->nominal_us > 0 ? MIN_OF(job->nominal_us, e->limit_us) : e->limit_us;
+    int64_t reserved_us = job_reserved_us(job), nominal_us = job_nominal_us(job);
+    e->limit_us = reserved_us > 0 ? reserved_us : INT64_MAX;
+    e->nominal_us = nominal_us > 0 ? MIN_OF(nominal_us, e->limit_us) : e->limit_us;
     e->soft_time = job->soft_time;
     e->may_stretch = job->bound_us || (job->soft_time && !job->attached);
 }

@@ -124,7 +124,7 @@ struct limit_counter **limit_counters_find(struct sched *s, struct account *a, s
 {
     struct found found = { .counters = NULL };
     *ret_count = 0;
-    if (job->warns_in_time && job->limit_us > 0 && job->limit_us <= CLOCK_MINUTE)
+    if (job->warns_in_time && !job_limit_exceeds(&job->facts, CLOCK_MINUTE))
         return NULL; /* or it could wait for the end of the job that it warns */
     for (; a; a = a->parent)
         find_in(&found, &a->limit_scope, job->uid, job->user);

@@ -50,7 +50,7 @@ bool long_jobs_leaves_last_gpu(const struct sched *s, const struct sched_qos *qo
         return false;
     int64_t over_us = s->last_gpu.scope.over_us;
     if (job->soft_time)
-        return job->limit_us <= 0 || job->limit_us > over_us;
+        return job_limit_exceeds(&job->facts, over_us);
     return job_is_longer(&job->facts, over_us);
 }
 

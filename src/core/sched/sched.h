@@ -271,8 +271,8 @@ bool sched_account(struct sched *s, const char *account, struct now now, struct 
 
 /*
  * A job as the scheduler needs it. Its attributes are copied once per job group. `user` NULL: use
- * the UID. `qos` NULL: "normal". `request` must have passed request_check. Of the job's times, only
- * the limit and the nominal length are used.
+ * the UID. `qos` NULL: "normal". `request` must have passed request_check. Its time is read through
+ * core/job/job_time.h: what the scheduler calls its time limit is job_reserved_us.
  */
 struct sched_job {
     JOB_ATTRS;

@@ -99,7 +99,7 @@ static bool set_limit(struct job *j, int64_t limit_us)
                 t.buf);
     }
     job_dequeue(j);
-    j->limit_us = limit_us;
+    job_time_on_limit_set(&j->facts, limit_us, 0);
     job_enqueue(j);
     int r = store_set_attrs(d->store, &j->facts, j->notify_flags, j->why, &e);
     if (r < 0)

@@ -176,7 +176,8 @@ static int extend_job(const struct edit *x, struct job *j, int64_t limit_us, str
     struct now started = { .wall_us = a->started_wall_us ? a->started_wall_us : x->now.wall_us };
     struct sched_job job = job_as_scheduled(j);
     int64_t longest_us = booked_job_longest_us(d, &j->facts, started);
-    job.limit_us = limit_us < longest_us ? limit_us : longest_us;
+    job_time_on_limit_set(&job.facts, limit_us < longest_us ? limit_us : longest_us, j->spent_us);
+    job_time_on_bound(&job.facts, 0); /* only the limit has to fit */
     int64_t most_us =
         sched_extension_check(d->sched, gpus_current_inventory(d), &job, x->now).max_limit_us;
     int r = most_us > j->limit_us ? job_set_limit(j, most_us, e) : 0;

@@ -64,7 +64,7 @@ static bool starts_now(struct daemon *d, struct now now, json_t *ret)
             put_start(ret, now.boot_us, &s.place, now);
             return true;
         }
-        int64_t limit_us = job_as_scheduled(jobs_find(d, s.job_id)).limit_us;
+        int64_t limit_us = job_reserved_us(&jobs_find(d, s.job_id)->facts);
         struct holder h = { .kind = HOLDER_JOB,
                             .job_id = s.job_id,
                             .until_boot_us = limit_us ? now.boot_us + limit_us : 0 };
@@ -130,8 +130,7 @@ static json_t *preview(struct daemon *d, const struct job *j, const struct job_s
     json_t *ret = json_pack("{sn sn sn sn si si}", "earliest_start_wall_us", "reason",
                             "reason_facts", "backfill_limit_us", "ahead", 0, "preempts", 0);
     job.request = job_effective_request(j);
-    job.bound_us = job_pending_bound_us(j);
-    share_time_as_scheduled(&job.facts);
+    job_time_on_bound(&job.facts, job_pending_bound_us(j));
     sched_add(d->sched, &job);
     submit_note_node(d, spec, PREVIEW_ID, &note);
     if (note.len)

@@ -80,12 +80,12 @@ static struct holder job_holder(const struct job *j, uint32_t task)
     if (a->stuck_boot_us) /* nobody knows when it ends */
         return h;
     int64_t expected_us = a->shares ? a->shares->expected_boot_us : 0;
-    int64_t most_us = MAX_OF(j->limit_us, j->bound_us);
+    int64_t most_us = job_reserved_us(&j->facts);
     if (most_us)
         h.until_boot_us = (expected_us ? expected_us : h.since_boot_us) + most_us;
     if (j->passed_reservation && j->soft_time) /* the reservation stays as it is */
         h.until_boot_us = j->booking ? sched_booked_until_us(j->daemon->sched, j->id)
-                                     : h.since_boot_us + j->nominal_us;
+                                     : h.since_boot_us + job_nominal_us(&j->facts);
     if (j->state == JOB_ENDING || a->preempted_for) /* about to be released */
         h.until_boot_us = clock_now().boot_us;
     return h;

@@ -34,7 +34,7 @@ void job_enqueue(struct job *j)
 }
 
 /* The job's attributes after the change. The name is borrowed from `s`. */
-static struct job_attrs changed(const struct job *j, const struct job_spec *s)
+static struct job_attrs changed(const struct job *j, const struct job_spec *s, bool names_limit)
 {
     struct job_attrs f = j->facts;
     job_fields_copy_changeable(&f, &s->facts);
@@ -45,8 +45,7 @@ static struct job_attrs changed(const struct job *j, const struct job_spec *s)
     f.access_refused = f.limit_granted = false;
     f.request = s->request;
     f.srun_tasks = s->srun_tasks; /* it follows the request */
-    f.nominal_us = s->nominal_us; /* these follow the time limit */
-    f.soft_time = s->soft_time;
+    job_time_on_changed(&f, &s->facts, names_limit);
     bool stays_auto = j->request.auto_mem && s->request.auto_mem;
     if (j->auto_rerun && !stays_auto && !request_same(&j->request, &s->request)) {
         f.auto_rerun = false; /* the new request replaces the rerun's whole GPU */
@@ -55,10 +54,10 @@ static struct job_attrs changed(const struct job *j, const struct job_spec *s)
     return f;
 }
 
-int job_change(struct job *j, const struct job_spec *s, struct err *e)
+int job_change(struct job *j, const struct job_spec *s, bool names_limit, struct err *e)
 {
     struct daemon *d = j->daemon;
-    struct job_attrs f = changed(j, s);
+    struct job_attrs f = changed(j, s, names_limit);
     int r = store_set_attrs(d->store, &f, job_notify_flags(s), j->why, e);
     if (r == 0 && j->expected_wall_us) /* the estimate no longer applies */
         r = store_set_start_estimate(d->store, j->id, 0, e);
@@ -113,14 +112,14 @@ int64_t job_spent_us(const struct job *j)
     return started_us ? clock_now().boot_us - started_us : 0;
 }
 
-void job_apply_default_time(struct daemon *d, struct job_attrs *f, int64_t default_us)
+struct job_time_default job_default_time(struct daemon *d, const struct job_attrs *f)
 {
-    sched_apply_default_time(d->sched, f, default_us, d->config.max_time_us);
-    if (!f->soft_time || !f->deadline_wall_us)
-        return;
-    int64_t left_us = f->deadline_wall_us - MAX_OF(f->begin_wall_us, clock_now().wall_us);
-    if (job_limit_exceeds(f, left_us))
-        f->limit_us = MAX_OF(left_us - left_us % CLOCK_SECOND, f->nominal_us);
+    const struct divvyd_config *c = &d->config;
+    bool is_benchmark = f->request.benchmark || f->tenant;
+    return (struct job_time_default){ .soft = c->soft_defaults && !is_benchmark,
+                                      .default_us = c->default_time_us,
+                                      .longest_us =
+                                          sched_max_time_us(d->sched, f, c->max_time_us) };
 }
 
 int64_t job_bound_us(const struct job *j, int64_t stated_us, int64_t start_wall_us)
@@ -161,18 +160,22 @@ static int apply_limit(struct job *j, const struct job_attrs *f, struct err *e)
 int job_set_limit(struct job *j, int64_t limit_us, struct err *e)
 {
     struct job_attrs f = j->facts;
-    f.limit_us = limit_us;
-    f.spent_us = job_spent_us(j);
-    if (f.soft_time && limit_us && limit_us < f.nominal_us) /* from a restored database */
-        f.nominal_us = limit_us;
+    job_time_on_limit_set(&f, limit_us, job_spent_us(j));
+    return apply_limit(j, &f, e);
+}
+
+int job_set_stated_limit(struct job *j, int64_t limit_us, int64_t bound_us, struct err *e)
+{
+    struct job_attrs f = j->facts;
+    job_time_on_limit_stated(&f, limit_us, j->daemon->config.soft_defaults ? job_spent_us(j) : 0);
+    job_time_on_bound(&f, bound_us);
     return apply_limit(j, &f, e);
 }
 
 int job_grow_limit(struct job *j, int64_t limit_us, struct err *e)
 {
     struct job_attrs f = j->facts;
-    f.extended_us += limit_us - f.limit_us;
-    f.limit_us = limit_us;
+    job_time_on_time_lost(&f, limit_us);
     return apply_limit(j, &f, e);
 }
 

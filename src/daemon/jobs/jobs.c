@@ -23,7 +23,6 @@
 #include "core/sched/node/dominant_share.h"
 #include "daemon/store/gpu_records.h"
 #include "core/messages/reason.h"
-#include "core/sched/extension/default_time.h"
 #include "core/sched/extension/time_extension.h"
 #include "daemon/store/job_update.h"
 #include "host/driver/host_memory.h"
@@ -102,7 +101,6 @@ struct sched_job job_as_scheduled(const struct job *j)
     s.request = j->tenant ? (struct request){ .count = 0 } : job_effective_request(j);
     s.mem_bytes = auto_sizing_ram_bytes(j);
     s.order = auto_sizing_order(j);
-    share_time_as_scheduled(&s.facts);
     return s;
 }
 
@@ -110,7 +108,7 @@ void jobs_queue(struct job *j)
 {
     auto_sizing_on_queued(j);
     if (j->state == JOB_PENDING)
-        j->bound_us = job_pending_bound_us(j);
+        job_time_on_bound(&j->facts, job_pending_bound_us(j));
     struct sched_job s = job_as_scheduled(j);
     j->owner_named = auto_sizing_owner(j);
     sched_add(j->daemon->sched, &s);
@@ -183,23 +181,13 @@ static void load_attempt(struct job *j, const struct attempt_row *row)
         sched_mark_leaving(d->sched, j->id);
 }
 
-/*
- * Release 0.4 extended the limit of a job without --time step by step. What the job had by then
- * becomes its nominal length. The startup sweep sends the new limit to its supervisor.
- *
- * A job that runs in a booking with its whole default time keeps that limit: with a longer one, it
- * would have to yield from the end of the booking.
- */
+/* The startup sweep sends the new limit to the job's supervisor. */
 static void upgrade_default_time(struct daemon *d, struct job_attrs *f)
 {
-    int64_t had_us = f->limit_us;
-    if (!f->soft_time || f->nominal_us)
+    if (!job_time_is_outdated(f))
         return;
-    bool outlasts_booking = f->state != JOB_PENDING && f->booking && !f->ends_with_booking;
-    if (d->config.soft_defaults && !outlasts_booking)
-        sched_apply_default_time(d->sched, f, had_us, d->config.max_time_us);
-    f->limit_us = f->limit_us ? MAX_OF(f->limit_us, had_us) : 0;
-    f->nominal_us = had_us;
+    struct job_time_default usual = job_default_time(d, f);
+    job_time_on_loaded(f, &usual);
 }
 
 static int load_job(const struct job_row *row, void *arg)
@@ -363,16 +351,11 @@ static void correct_start_time(struct job *j, struct now now)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
-/* The next attempt has its whole length before it, without what was added to this one. */
 static void reset_time_limit(struct job *j)
 {
     struct err e = ERR_INIT;
-    if (j->soft_time)
-        j->nominal_us -= j->extended_us;
-    else
-        j->limit_us -= j->extended_us;
-    j->extended_us = j->spent_us = 0;
-    j->bound_us = job_pending_bound_us(j);
+    job_time_on_requeued(&j->facts);
+    job_time_on_bound(&j->facts, job_pending_bound_us(j));
     struct sched_job scheduled = job_as_scheduled(j);
     sched_change_time_limit(j->daemon->sched, &scheduled);
     if (store_set_attrs(j->daemon->store, &j->facts, j->notify_flags, j->why, &e) < 0)

@@ -9,6 +9,7 @@
 #ifndef DIVVY_DAEMON_JOBS_JOBS_H
 #define DIVVY_DAEMON_JOBS_JOBS_H
 
+#include "core/job/job_time.h"
 #include "daemon/api/api.h"
 #include "base/map.h"
 #include "daemon/reconfig/reconfig.h"
@@ -286,13 +287,15 @@ void job_defer_action(struct job *j);
 /* Removes a pending job from the scheduler, and puts it back at its old position. */
 void job_dequeue(struct job *j);
 void job_enqueue(struct job *j);
-/* Applies `s` to a dequeued job. Requires an open transaction. */
-int job_change(struct job *j, const struct job_spec *s, struct err *e);
+/* Applies `s` to a dequeued job; see job_time_on_changed. Requires an open transaction. */
+int job_change(struct job *j, const struct job_spec *s, bool names_limit, struct err *e);
 /* Sets next_wall_us and next_of_all of a pending job. Requires an open transaction. */
 int job_set_next(struct job *j, int64_t next_wall_us, bool of_all, struct err *e);
 /* Sets a running job's time limit (0: none). Its supervisor is notified after the commit. */
 int job_set_limit(struct job *j, int64_t limit_us, struct err *e);
-/* Likewise, but the difference is added to extended_us, and the job stays short or long. */
+/* Likewise for a new --time, with its bound (share_bound.h). */
+int job_set_stated_limit(struct job *j, int64_t limit_us, int64_t bound_us, struct err *e);
+/* Likewise for the time that a share has lost. */
 int job_grow_limit(struct job *j, int64_t limit_us, struct err *e);
 /* The bound of a share that starts at that time (share_bound.h), within max_time and its deadline. */
 int64_t job_bound_us(const struct job *j, int64_t stated_us, int64_t start_wall_us);
@@ -304,8 +307,8 @@ int64_t job_spent_us(const struct job *j);
 bool job_clock_runs(const struct job *j);
 /* True if a scheduling cycle has seen the GPUs and all changes so far. */
 bool jobs_schedule_is_current(const struct daemon *d);
-/* sched_apply_default_time, with max_time. The job's deadline also caps its limit. */
-void job_apply_default_time(struct daemon *d, struct job_attrs *f, int64_t default_us);
+/* What the configuration in force gives this job if it has no --time. */
+struct job_time_default job_default_time(struct daemon *d, const struct job_attrs *f);
 /* Replaces the dependencies and array limit of the job, or of its array, with those in `s`. */
 int eligibility_change(struct job *j, const struct job_spec *s, struct err *e);
 /* Returns -EINVAL if the dependencies in `s` would make job `id` wait for itself. */

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "core/sched/extension/default_time.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/internal.h"
 #include "daemon/jobs/job_log.h"
@@ -167,9 +166,7 @@ static struct verdict judge(const struct job *j, const struct api_caller *submit
 /* 0: any. */
 static int64_t longest_limit_us(const struct job *j)
 {
-    struct job_attrs probe = j->facts;
-    sched_apply_default_time(j->daemon->sched, &probe, 0, j->daemon->config.max_time_us);
-    return probe.limit_us;
+    return job_default_time(j->daemon, &j->facts).longest_us;
 }
 
 bool readmission_is_too_long(const struct job *j, int64_t limit_us)

@@ -56,7 +56,7 @@ static void set_bound(struct job *j, int64_t bound_us)
 {
     if (bound_us == j->bound_us)
         return;
-    j->bound_us = bound_us;
+    job_time_on_bound(&j->facts, bound_us);
     struct sched_job scheduled = job_as_scheduled(j);
     sched_change_time_limit(j->daemon->sched, &scheduled);
 }
@@ -65,10 +65,8 @@ static void set_bound(struct job *j, int64_t bound_us)
 static int64_t free_bound(const struct job *j, const struct inventory *inv, int64_t limit_us)
 {
     struct sched_job job = job_as_scheduled(j);
-    job.limit_us = limit_us;
-    job.spent_us = job_spent_us(j);
-    job.bound_us = placed_bound(j, limit_us);
-    share_time_as_scheduled(&job.facts);
+    job_time_on_limit_stated(&job.facts, limit_us, job_spent_us(j));
+    job_time_on_bound(&job.facts, placed_bound(j, limit_us));
     struct sched_extension x = sched_extension_check(j->daemon->sched, inv, &job, clock_now());
     return MAX_OF(limit_us, x.max_limit_us);
 }
@@ -85,16 +83,15 @@ void share_bound_on_placed(struct job *j)
     }
 }
 
-void share_bound_on_new_limit(struct job *j, int64_t limit_us)
+int64_t share_bound_on_new_limit(struct job *j, int64_t limit_us)
 {
     struct daemon *d = j->daemon;
     struct attempt *a = j->attempt;
     struct job_attrs changed = j->facts;
-    const struct inventory *inv = gpus_current_inventory(d); /* with the present bound */
-    changed.limit_us = limit_us;
+    job_time_on_limit_stated(&changed, limit_us, 0);
     a->share_time.stated_us = 0; /* counting begins again */
     a->share_time.ran_us = a->started_boot_us ? clock_now().boot_us - a->started_boot_us : 0;
-    j->extended_us = j->bound_us = 0;
-    if (d->config.soft_defaults && share_time_applies(&changed) && has_share(j))
-        j->bound_us = free_bound(j, inv, limit_us);
+    if (!d->config.soft_defaults || !share_time_applies(&changed) || !has_share(j))
+        return 0;
+    return free_bound(j, gpus_current_inventory(d), limit_us);
 }

@@ -19,9 +19,9 @@ void share_bounds_update(struct daemon *d);
 /* Call after job_start_in_scheduler for a new attempt, and before the job is saved. */
 void share_bound_on_placed(struct job *j);
 /*
- * Call before job_set_limit, when somebody gives a placed job a new limit. That becomes its stated
- * limit, and the bound follows as far as it delays nobody.
+ * Call when somebody gives a placed job a new limit. Returns the bound for job_set_stated_limit,
+ * which follows that limit as far as it delays nobody.
  */
-void share_bound_on_new_limit(struct job *j, int64_t limit_us);
+int64_t share_bound_on_new_limit(struct job *j, int64_t limit_us);
 
 #endif

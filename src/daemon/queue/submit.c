@@ -169,39 +169,26 @@ static int check_replica(const struct job_spec *s, struct err *e)
                    r->count);
 }
 
-static bool may_have_soft_time(const struct daemon *d, const struct job_spec *s)
+/* Turns the requested time limit into the job's. */
+static void set_time(struct daemon *d, const struct api_caller *who, struct job_spec *s)
 {
-    return d->config.soft_defaults && !s->request.benchmark && !s->tenant;
-}
-
-static void set_default_limit(struct daemon *d, const struct api_caller *who, struct job_spec *s)
-{
-    if (!may_have_soft_time(d, s)) {
-        s->limit_us = d->config.default_time_us;
-        return;
-    }
     struct job_attrs job = s->facts;
     job.uid = who->uid;
     job.user = user_name(d, who->uid);
-    job_apply_default_time(d, &job, d->config.default_time_us);
-    s->limit_us = job.limit_us;
-    s->nominal_us = job.nominal_us;
-    s->soft_time = job.soft_time;
+    bool awaits_booking = !s->limit_us && bookings_await_job(d, &job);
+    job_time_on_submitted(&s->facts, job_is_replica(&job) ? 0 : s->limit_us, awaits_booking);
+    if (!s->limit_us && !job_is_replica(&job)) {
+        struct job_time_default usual = job_default_time(d, &job);
+        job_time_on_default(&s->facts, &usual, clock_now().wall_us);
+    }
+    if (s->limit_us == JOB_TIME_LIMIT_MAX && (d->config.max_time_us || !s->warning.signal))
+        job_time_on_limit_set(&s->facts, d->config.max_time_us, 0);
 }
 
-static int check_limit(struct daemon *d, const struct api_caller *who, struct job_spec *s,
-                       struct err *e)
+static int check_limit(const struct daemon *d, const struct job_spec *s, struct err *e)
 {
-    s->soft_time = false;
-    s->nominal_us = 0;
-    if (job_is_replica(&s->facts)) {
-        s->limit_us = 0;
+    if (job_is_replica(&s->facts))
         return 0;
-    }
-    if (!s->limit_us)
-        set_default_limit(d, who, s);
-    if (s->limit_us == JOB_TIME_LIMIT_MAX && (d->config.max_time_us || !s->warning.signal))
-        s->limit_us = d->config.max_time_us;
     if (d->config.max_time_us && (!s->limit_us || s->limit_us > d->config.max_time_us)) {
         AUTO(text) struct text longest = TEXT_INIT;
         text_add_limit(&longest, d->config.max_time_us);
@@ -278,14 +265,6 @@ static int check_admission(struct daemon *d, const struct api_caller *who, const
     return r < 0 ? format_reason_to_err(e, r, &why, now) : 0;
 }
 
-/* Call before check_limit, which applies the default. */
-static void check_booking(struct daemon *d, const struct api_caller *who, struct job_spec *s)
-{
-    struct job_attrs job = s->facts;
-    job.uid = who->uid;
-    s->ends_with_booking = !s->limit_us && bookings_await_job(d, &job);
-}
-
 static void replace(const char **word, const char *by)
 {
     if (text_same(*word, by))
@@ -314,12 +293,10 @@ int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec
     replace(&s->qos, qos);
     s->has_params = s->params;
     fit_machine(d, s);
-    check_booking(d, who, s);
+    set_time(d, who, s);
     r = check_replica(s, e);
     if (r == 0)
-        r = check_limit(d, who, s, e);
-    if (job_has_overtime(&s->facts)) /* it outlasts any booking anyway */
-        s->ends_with_booking = false;
+        r = check_limit(d, s, e);
     if (r == 0)
         r = eligibility_check(d, s, e);
     if (r == 0)

@@ -73,10 +73,7 @@ static void bound_by_scheduler(struct bound *b, const struct job *j, int64_t lim
 {
     struct daemon *d = j->daemon;
     struct sched_job job = job_as_scheduled(j);
-    job.limit_us = limit_us;
-    job.nominal_us = 0;
-    job.soft_time = false;
-    job.spent_us = job_spent_us(j);
+    job_time_on_limit_stated(&job.facts, limit_us, job_spent_us(j));
     struct sched_extension x =
         sched_extension_check(d->sched, gpus_current_inventory(d), &job, now);
     if (x.verdict != EXTENSION_FITS && lower(b, x.max_limit_us))
@@ -154,7 +151,7 @@ static bool has_timed_out(const struct job *j, struct now now)
 static int64_t sure_length_us(const struct job *j)
 {
     if (!j->booking || !job_has_overtime(&j->facts))
-        return j->soft_time ? job_nominal_us(&j->facts) : j->limit_us;
+        return job_nominal_us(&j->facts);
     return MAX_OF(sched_booked_until_us(j->daemon->sched, j->id) - j->attempt->placed_boot_us, 1);
 }
 
@@ -189,11 +186,9 @@ int time_extension_check(const struct job *j, const struct api_caller *who, int6
 /* When the job begins to count as long; INT64_MAX: never, or it does already. */
 static int64_t becomes_long_us(const struct job *j)
 {
-    if (!j->soft_time || !job_clock_runs(j))
+    if (!job_becomes_longer(&j->facts) || !job_clock_runs(j))
         return INT64_MAX;
-    if (j->spent_us >= j->nominal_us || j->nominal_us == j->limit_us)
-        return INT64_MAX;
-    return j->attempt->started_boot_us + j->nominal_us;
+    return j->attempt->started_boot_us + job_nominal_us(&j->facts);
 }
 
 void time_extension_tick(struct daemon *d)

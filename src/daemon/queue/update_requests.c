@@ -104,7 +104,7 @@ static int write_all(struct daemon *d, const struct waiting *l, const struct job
     if (r == 0)
         r = eligibility_change(l->jobs[0], s, e);
     for (size_t i = 0; r == 0 && i < l->count; i++)
-        r = job_change(l->jobs[i], s, e);
+        r = job_change(l->jobs[i], s, job_change_has(change, "limit_us"), e);
     return r;
 }
 
@@ -149,9 +149,6 @@ static int change_waiting(struct daemon *d, const struct api_caller *who, uint64
     for (size_t i = 0; i < l.count; i++) /* so that limits count it as a new job */
         job_dequeue(l.jobs[i]);
     r = check(d, pending, who, &changed, e);
-    for (size_t i = 0; r == 0 && json_object_get(change, "limit_us") && i < l.count; i++) {
-        l.jobs[i]->ends_with_booking = false;
-    }
     if (r == 0)
         r = write_all(d, &l, &changed, change, e);
     if (r == 0)
@@ -259,12 +256,9 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
         r = drop_default_from_spec(j, e);
     if (r < 0)
         return r;
-    j->ends_with_booking = j->soft_time = false; /* it has its own time limit now */
-    j->nominal_us = 0;
     if (who->is_operator)
         j->limit_granted = readmission_is_too_long(j, limit_us);
-    share_bound_on_new_limit(j, limit_us);
-    r = job_set_limit(j, limit_us, e);
+    r = job_set_stated_limit(j, limit_us, share_bound_on_new_limit(j, limit_us), e);
     return r < 0 ? r : job_record_change(&j, 1, who->uid, change, e);
 }
 

@@ -87,8 +87,8 @@ static void begin_counting(struct job *j)
 {
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
     struct attempt *a = j->attempt;
-    a->share_time.stated_us = j->limit_us - j->extended_us;
-    a->share_time.most_us = MAX_OF(j->bound_us, j->limit_us);
+    a->share_time.stated_us = job_stated_us(&j->facts);
+    a->share_time.most_us = job_reserved_us(&j->facts);
     a->share_time.lost_us = j->extended_us;
     if (store_job_spec(j->daemon->store, j->id, &spec, NULL) == 0 && spec.warning.signal)
         a->signal_before_us = spec.warning.before_us;

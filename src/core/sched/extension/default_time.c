@@ -1,31 +1,24 @@
 #include "core/sched/extension/default_time.h"
 
-#include "base/macros.h"
 #include "core/sched/internal.h"
 #include "core/sched/reservations/successor.h"
 
 /* A job's time limit counts from the start of its command, shortly after that of its entry. */
 #define START_DELAY_MAX_US CLOCK_MINUTE
 
-/* 0 is unlimited. */
-static int64_t shorter(int64_t a_us, int64_t b_us)
-{
-    return a_us > 0 && b_us > 0 ? MIN_OF(a_us, b_us) : MAX_OF(a_us, b_us);
-}
-
-void sched_apply_default_time(struct sched *s, struct job_attrs *job, int64_t default_us,
-                              int64_t max_us)
+int64_t sched_max_time_us(struct sched *s, const struct job_attrs *job, int64_t max_us)
 {
     struct account *a = map_get_name(&s->accounts_by_name, job->account);
     struct sched_qos *c = sched_qos_find(s, job->qos && *job->qos ? job->qos : QOS_DEFAULT);
     uint32_t count;
     auto_free struct limit_counter **counters =
         limit_counters_find(s, a, c, &(struct sched_job){ .facts = *job }, &count);
-    for (uint32_t i = 0; i < count; i++)
-        max_us = shorter(max_us, counters[i]->limits->time_us);
-    job->limit_us = max_us;
-    job->nominal_us = shorter(default_us, max_us);
-    job->soft_time = job->nominal_us > 0;
+    for (uint32_t i = 0; i < count; i++) {
+        int64_t us = counters[i]->limits->time_us;
+        if (us > 0 && (max_us <= 0 || us < max_us))
+            max_us = us;
+    }
+    return max_us;
 }
 
 static int64_t best_known_start_us(const struct sched_explanation *x)

@@ -8,19 +8,16 @@
  * Once it has run for its nominal length, the caller passes it to sched_change_time_limit with that
  * run time in spent_us. It then counts against the limits on long jobs, even where they are full.
  *
- *     sched_apply_default_time(s, &job, CLOCK_DAY, 7 * CLOCK_DAY);
+ *     struct job_time_default d = { true, CLOCK_DAY, sched_max_time_us(s, &job, 7 * CLOCK_DAY) };
+ *     job_time_on_default(&job, &d, now.wall_us);
  */
 #ifndef DIVVY_CORE_SCHED_EXTENSION_DEFAULT_TIME_H
 #define DIVVY_CORE_SCHED_EXTENSION_DEFAULT_TIME_H
 
 #include "core/sched/sched.h"
 
-/*
- * Sets limit_us, nominal_us and soft_time. `max_us` is lowered to the time limits of the job's
- * account and QOS. Either argument may be 0, for none.
- */
-void sched_apply_default_time(struct sched *s, struct job_attrs *job, int64_t default_us,
-                              int64_t max_us);
+/* Lowers `max_us` to the time limits of the job's account and QOS. 0 is unlimited. */
+int64_t sched_max_time_us(struct sched *s, const struct job_attrs *job, int64_t max_us);
 
 /* Adds a clause to an explanation whose start time assumes that such a job runs to its limit. */
 void default_time_explain(const struct sched *s, struct sched_explanation *x);

@@ -5,6 +5,7 @@
 
 #include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
+#include "core/job/job_time.h"
 #include "core/sched/blocked_capacity.h"
 #include "core/sched/bookings/booking_windows.h"
 #include "core/sched/long_jobs.h"
@@ -239,7 +240,7 @@ static void check_limits(struct check *c, const struct sched_job *job)
         struct limit_counter *m = counters[i];
         struct limit_excess x = { .counter = m,
                                   .kind = LIMIT_TIME,
-                                  .requested = (uint64_t)job->limit_us,
+                                  .requested = (uint64_t)job_reserved_us(&job->facts),
                                   .max = (uint64_t)m->limits->time_us };
         if (m->limits->time_us > 0)
             offer_limit(c, &x, m->limits->time_us);
@@ -309,6 +310,7 @@ struct sched_extension sched_extension_check(struct sched *s, const struct inven
 {
     const struct entry *e = running_entry(s, job->id);
     int64_t overtime_us = sched_overtime_begins_us(s, e->id);
+    int64_t wanted_us = job_reserved_us(&job->facts);
     struct check c = { .s = s,
                        .inv = inv,
                        .e = e,
@@ -316,7 +318,7 @@ struct sched_extension sched_extension_check(struct sched *s, const struct inven
                        .present_us = e->soft_time ? overtime_us - e->run->since_us : e->nominal_us,
                        .ends_us = e->soft_time ? overtime_us : nominal_end_us(inv, e),
                        .spent_us = job->spent_us,
-                       .result.max_limit_us = job->limit_us > 0 ? job->limit_us : INT64_MAX };
+                       .result.max_limit_us = wanted_us > 0 ? wanted_us : INT64_MAX };
     if (c.result.max_limit_us <= c.present_us)
         return c.result;
     node_refresh(s, inv);
@@ -354,7 +356,8 @@ void sched_change_time_limit(struct sched *s, const struct sched_job *job)
 {
     struct entry *e = running_entry(s, job->id);
     struct job_group *old = e->group;
-    if (job->limit_us > 0 && job->limit_us < e->limit_us)
+    int64_t limit_us = job_reserved_us(&job->facts);
+    if (limit_us > 0 && limit_us < e->limit_us)
         reservation_note_freed(s, INT64_MAX);
     limit_counters_release(e);
     e->group = job_group_get(s, old->leaf, job);
@@ -362,7 +365,7 @@ void sched_change_time_limit(struct sched *s, const struct sched_job *job)
     job_group_drop(s, old);
     limit_counters_charge(s, e);
     on_timeline_changed(s);
-    sched_set_time_limit(s, job->id, job->limit_us);
+    sched_set_time_limit(s, job->id, limit_us);
     entry_set_lengths(e, &job->facts);
     spare_demand_record(s, job, e->group->query->long_job);
     spare_demand_record_start(s, job->id);

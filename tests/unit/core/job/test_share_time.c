@@ -75,8 +75,7 @@ static void growth_does_not_make_a_job_long(void **state)
     (void)state;
     struct job_attrs job = { .limit_us = 30 * HOUR, .extended_us = 18 * HOUR };
     job.bound_us = 36 * HOUR;
-    share_time_as_scheduled(&job);
-    assert_int_equal(job.limit_us, 36 * HOUR);
+    assert_int_equal(job_reserved_us(&job), 36 * HOUR);
     assert_false(job_is_longer(&job, 12 * HOUR));
     assert_true(job_is_longer(&job, 11 * HOUR));
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "core/job/job_time.h"
 #include "core/sched/extension/default_time.h"
 #include "core/sched/extension/time_extension.h"
 
@@ -39,7 +40,10 @@ static void submit(uint64_t id, uid_t user, uint32_t gpus, int64_t limit_us)
                                    .submit_us = now.boot_us,
                                    .limit_us = limit_us };
     if (limit_us == NO_TIME)
-        sched_apply_default_time(queue, &jobs[id].facts, DAY, WEEK);
+        job_time_on_default(&jobs[id].facts,
+                            &(struct job_time_default){
+                                true, DAY, sched_max_time_us(queue, &jobs[id].facts, WEEK) },
+                            0);
     limits[id] = jobs[id].limit_us;
     assert_int_equal(sched_admit(queue, &inv, &jobs[id], now, NULL), 0);
     sched_add(queue, &jobs[id]);

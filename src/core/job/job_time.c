@@ -1,0 +1,142 @@
+#include "core/job/job_time.h"
+
+#include "base/macros.h"
+
+/* ---- events ---- */
+
+/* 0 is unlimited. */
+static int64_t shorter(int64_t a_us, int64_t b_us)
+{
+    return a_us > 0 && b_us > 0 ? MIN_OF(a_us, b_us) : MAX_OF(a_us, b_us);
+}
+
+static void set_hard_limit(struct job_attrs *f, int64_t limit_us)
+{
+    f->limit_us = limit_us;
+    f->nominal_us = 0;
+    f->soft_time = false;
+}
+
+static void set_soft_limit(struct job_attrs *f, int64_t default_us, int64_t longest_us)
+{
+    f->limit_us = longest_us;
+    f->nominal_us = shorter(default_us, longest_us);
+    f->soft_time = f->nominal_us > 0;
+}
+
+void job_time_on_submitted(struct job_attrs *f, int64_t stated_us, bool awaits_booking)
+{
+    job_time_on_limit_stated(f, stated_us, 0);
+    f->ends_with_booking = !stated_us && awaits_booking;
+}
+
+static void fit_to_deadline(struct job_attrs *f, int64_t now_wall_us)
+{
+    int64_t left_us = f->deadline_wall_us - MAX_OF(f->begin_wall_us, now_wall_us);
+    if (job_limit_exceeds(f, left_us))
+        f->limit_us = MAX_OF(left_us - left_us % CLOCK_SECOND, f->nominal_us);
+}
+
+void job_time_on_default(struct job_attrs *f, const struct job_time_default *d, int64_t now_wall_us)
+{
+    if (d->soft)
+        set_soft_limit(f, d->default_us, d->longest_us);
+    else
+        set_hard_limit(f, d->default_us);
+    if (f->soft_time && f->deadline_wall_us)
+        fit_to_deadline(f, now_wall_us);
+    if (job_has_overtime(f)) /* it outlasts any booking anyway */
+        f->ends_with_booking = false;
+}
+
+void job_time_on_changed(struct job_attrs *f, const struct job_attrs *spec, bool names_limit)
+{
+    if (names_limit)
+        job_time_on_limit_stated(f, spec->limit_us, 0);
+    f->limit_us = spec->limit_us;
+    f->nominal_us = spec->nominal_us;
+    f->soft_time = spec->soft_time;
+}
+
+void job_time_on_bound(struct job_attrs *f, int64_t bound_us)
+{
+    f->bound_us = bound_us;
+}
+
+void job_time_on_limit_set(struct job_attrs *f, int64_t limit_us, int64_t spent_us)
+{
+    f->limit_us = limit_us;
+    f->spent_us = spent_us;
+    if (f->soft_time && limit_us && limit_us < f->nominal_us)
+        f->nominal_us = limit_us;
+}
+
+void job_time_on_limit_stated(struct job_attrs *f, int64_t limit_us, int64_t spent_us)
+{
+    set_hard_limit(f, limit_us);
+    f->spent_us = spent_us;
+    f->bound_us = f->extended_us = 0;
+    f->ends_with_booking = false;
+}
+
+void job_time_on_time_lost(struct job_attrs *f, int64_t limit_us)
+{
+    f->extended_us += limit_us - f->limit_us;
+    f->limit_us = limit_us;
+}
+
+void job_time_on_requeued(struct job_attrs *f)
+{
+    if (f->soft_time)
+        f->nominal_us -= f->extended_us;
+    else
+        f->limit_us -= f->extended_us;
+    f->extended_us = f->spent_us = 0;
+}
+
+/*
+ * Release 0.4 extended the limit of a job without --time step by step. What the job had by then
+ * becomes its nominal length.
+ *
+ * A job that runs in a booking with its whole default time keeps that limit: with a longer one, it
+ * would have to yield from the end of the booking.
+ */
+void job_time_on_loaded(struct job_attrs *f, const struct job_time_default *d)
+{
+    int64_t had_us = f->limit_us;
+    bool outlasts_booking = f->state != JOB_PENDING && f->booking && !f->ends_with_booking;
+    if (d->soft && !outlasts_booking)
+        set_soft_limit(f, had_us, d->longest_us);
+    f->limit_us = f->limit_us ? MAX_OF(f->limit_us, had_us) : 0;
+    f->nominal_us = had_us;
+}
+
+/* ---- questions ---- */
+
+int64_t job_stated_us(const struct job_attrs *f)
+{
+    return f->soft_time ? 0 : f->limit_us - f->extended_us;
+}
+
+bool job_limit_exceeds(const struct job_attrs *f, int64_t length_us)
+{
+    return !f->limit_us || f->limit_us > length_us;
+}
+
+bool job_is_longer(const struct job_attrs *f, int64_t us)
+{
+    if (f->soft_time && f->nominal_us && f->spent_us >= f->nominal_us)
+        return job_limit_exceeds(f, us);
+    int64_t lost_us = f->bound_us ? f->extended_us : 0;
+    return job_nominal_us(f) <= 0 || job_nominal_us(f) - lost_us - f->spent_us > us;
+}
+
+bool job_becomes_longer(const struct job_attrs *f)
+{
+    return job_has_overtime(f) && f->spent_us < f->nominal_us;
+}
+
+bool job_time_is_outdated(const struct job_attrs *f)
+{
+    return f->soft_time && !f->nominal_us;
+}
