@@ -27,6 +27,7 @@ static void set_soft_limit(struct job_attrs *f, int64_t default_us, int64_t long
 void job_time_on_submitted(struct job_attrs *f, int64_t stated_us, bool awaits_booking)
 {
     job_time_on_limit_stated(f, stated_us, 0);
+    f->default_limit = !stated_us;
     f->ends_with_booking = !stated_us && awaits_booking;
 }
 
@@ -56,6 +57,7 @@ void job_time_on_changed(struct job_attrs *f, const struct job_attrs *spec, bool
     f->limit_us = spec->limit_us;
     f->nominal_us = spec->nominal_us;
     f->soft_time = spec->soft_time;
+    f->default_limit = f->default_limit || spec->default_limit;
 }
 
 void job_time_on_bound(struct job_attrs *f, int64_t bound_us)
@@ -76,7 +78,7 @@ void job_time_on_limit_stated(struct job_attrs *f, int64_t limit_us, int64_t spe
     set_hard_limit(f, limit_us);
     f->spent_us = spent_us;
     f->bound_us = f->extended_us = 0;
-    f->ends_with_booking = false;
+    f->default_limit = f->ends_with_booking = false;
 }
 
 void job_time_on_time_lost(struct job_attrs *f, int64_t limit_us)
@@ -112,6 +114,12 @@ void job_time_on_loaded(struct job_attrs *f, const struct job_time_default *d)
 }
 
 /* ---- questions ---- */
+
+/* Releases up to 0.7 did not store default_limit. */
+bool job_lacks_time(const struct job_attrs *f)
+{
+    return f->default_limit || f->soft_time || f->ends_with_booking;
+}
 
 int64_t job_stated_us(const struct job_attrs *f)
 {

@@ -76,6 +76,8 @@ static inline bool job_has_overtime(const struct job_attrs *f)
     return f->soft_time && job_nominal_us(f) != f->limit_us;
 }
 
+/* True if nobody has given the job a --time, so that its limit is a default. */
+bool job_lacks_time(const struct job_attrs *f);
 /* The time limit without the time lost; 0 for a soft limit. */
 int64_t job_stated_us(const struct job_attrs *f);
 /* True if the job's time limit is longer than `length_us`, or if it has none. */
