@@ -298,7 +298,7 @@ paths:
         content: {application/json: {schema: {$ref: "#/components/schemas/LeaseKey"}}}
       responses:
         "200":
-          description: The lease keeps its place. A restart of divvyd ends the deferral.
+          description: The lease keeps its place. The deferral survives a restart of divvyd.
           content:
             application/json:
               schema:

@@ -335,6 +335,7 @@ int lease_from_json(json_t *j, struct lease *ret, struct err *e)
     fields_copy(&f, "boot_id", FIELD_OPTIONAL, l.boot_id, sizeof l.boot_id);
     l.clock_offset_us =
         fields_i64(&f, "clock_offset_us", FIELD_OPTIONAL, -FIELD_WALL_MAX_US, FIELD_WALL_MAX_US, 0);
+    l.deferred_boot_us = fields_i64(&f, "deferred_boot_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     l.used = fields_bool(&f, "used", false);
     l.charged_wall_us = fields_i64(&f, "charged_wall_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     json_t *parts = fields_array(&f, "parts", FIELD_REQUIRED, REQUEST_TASKS_MAX);

@@ -95,8 +95,9 @@ struct lease {
     /* Only in the database: the boot that it was created in, and wall minus boot time then. */
     char boot_id[BOOT_ID_SIZE];
     int64_t clock_offset_us;
-    bool used;              /* a process of the holder has been given the allocation */
-    struct placement place; /* owned */
+    int64_t deferred_boot_us; /* only in the database: it is not granted before this time */
+    bool used;                /* a process of the holder has been given the allocation */
+    struct placement place;   /* owned */
 };
 
 void lease_done(struct lease *l);

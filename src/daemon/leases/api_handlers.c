@@ -16,12 +16,6 @@
 #include "daemon/store/leases.h"
 #include "daemon/api/route.h"
 
-/*
- * Outlasts `scontrol requeue` and the end of the job's step. It is shorter than the minute after
- * which sync tries again, so that a job that Slurm refuses to requeue still gets its slices.
- */
-#define DEFERRAL_US (45 * CLOCK_SECOND)
-
 /* ---- requests ---- */
 
 static int check_caller(struct daemon *d, const struct api_caller *who,
@@ -203,7 +197,15 @@ static int return_lease(struct daemon *d, struct route_call *c, struct err *e)
     return end_lease(d, c, e);
 }
 
-/* Keeps a waiting job from starting while its scheduler takes it back. A restart ends this. */
+static int store_deferral(struct daemon *d, struct lease_entry *l, struct err *e)
+{
+    if (!commit_begin_write(d))
+        return commit_write_error(d, e);
+    l->lease.deferred_boot_us = l->again_boot_us = clock_now().boot_us + DEFERRAL_US;
+    return store_set_lease(d->store, &l->lease, e);
+}
+
+/* Keeps a waiting job from starting while its scheduler takes it back. */
 static int defer_lease(struct daemon *d, struct route_call *c, struct err *e)
 {
     struct lease_key key;
@@ -215,11 +217,11 @@ static int defer_lease(struct daemon *d, struct route_call *c, struct err *e)
     if (l && !lease_entry_find_for(d, c->who, l->lease.id, e))
         return e->code;
     bool deferred = l && lease_entry_is_queued(l) && !l->lease.used;
-    if (deferred)
-        l->again_boot_us = clock_now().boot_us + DEFERRAL_US;
+    if (deferred && store_deferral(d, l, e) < 0)
+        return commit_defer_error(d, c->req, e);
     json_t *j = json_object();
     json_put_bool(j, "deferred", deferred);
-    return route_reply(c, j);
+    return commit_defer_json(d, c->req, j);
 }
 
 static json_t *entry_json(const struct lease_entry *l)

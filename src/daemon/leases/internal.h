@@ -9,6 +9,12 @@
 #include "daemon/leases/leases.h"
 #include "core/plan/place.h"
 
+/*
+ * Outlasts `scontrol requeue` and the end of the job's step. It is shorter than the minute after
+ * which sync tries again, so that a job that Slurm refuses to requeue still gets its slices.
+ */
+#define DEFERRAL_US (45 * CLOCK_SECOND)
+
 struct lease_entry {
     struct lease lease;
     struct reconfig reconfig;    /* creates its slice */

@@ -410,6 +410,9 @@ int leases_load(struct daemon *d, struct err *e)
     int r = store_each_lease(d->store, load_one, d, e);
     for (size_t i = 0; r >= 0 && i < d->leases->count; i++) {
         struct lease_entry *l = d->leases->list[i];
+        bool of_earlier_boot = l->lease.deferred_boot_us > clock_now().boot_us + DEFERRAL_US;
+        if (!of_earlier_boot)
+            l->again_boot_us = l->lease.deferred_boot_us;
         /* no client knows its ID */
         l->releasing = l->lease.state == LEASE_PREPARING && !l->lease.ref[0];
         r = reconfig_resume(d, &l->reconfig, is_mine, l, on_reconfig_done, e);

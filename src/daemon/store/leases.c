@@ -25,6 +25,7 @@ int store_set_lease(struct store *s, const struct lease *l, struct err *e)
     json_t *json = lease_to_json(l);
     json_put_text(json, "boot_id", l->boot_id[0] ? l->boot_id : NULL);
     json_put_i64(json, "clock_offset_us", l->clock_offset_us);
+    json_put_nonzero(json, "deferred_boot_us", l->deferred_boot_us);
     auto_free char *text = db_json(json);
     query_open(&q, s, "UPDATE leases SET lease = ? WHERE id = ?");
     query_bind_text(&q, text);
