@@ -1,5 +1,8 @@
 /*
  * cluster_view.h - decides whether `divvy gpus`, `top` and `web` show a whole Slurm cluster.
+ *
+ * A command decides once. If it then runs `divvy gpus`, it passes CLUSTER_VIEW_OPTION, so that the
+ * child cannot decide otherwise.
  */
 #ifndef DIVVY_CLIENT_COMMAND_CLUSTER_VIEW_H
 #define DIVVY_CLIENT_COMMAND_CLUSTER_VIEW_H
@@ -7,6 +10,8 @@
 #include "base/location/id_prefix.h"
 #include "client/command/cluster.h"
 #include "config/cluster_key.h"
+
+#define CLUSTER_VIEW_OPTION "slurm-nodes" /* a hidden option of `divvy gpus` */
 
 /*
  * With `cluster: slurm`, unless this server has a queue of its own. The socket's file proves

@@ -10,6 +10,7 @@
 #include "base/location/installation.h"
 #include "base/macros.h"
 #include "base/subprocess.h"
+#include "client/command/cluster_view.h"
 #include "cmd/top/model/cluster_state.h"
 
 #define EXIT_POLL_US (CLOCK_SECOND / 20)
@@ -36,7 +37,9 @@ static int start_query(struct cluster_feed *f, struct err *e)
 {
     auto_free char *divvy = installation_path(INSTALLED_BIN, "divvy");
     char *subcommand = (char *)(f->nodes ? "queue" : "gpus"), *json = (char *)"--json";
-    char *slurm[] = { divvy, subcommand, json, NULL };
+    auto_free char *root = client_root(f->root);
+    char *all_nodes = f->nodes ? NULL : (char *)"--" CLUSTER_VIEW_OPTION;
+    char *slurm[] = { divvy, (char *)"--root", root, subcommand, json, all_nodes, NULL };
     char *servers[] = { divvy,
                         (char *)"--host",
                         (char *)f->hosts,

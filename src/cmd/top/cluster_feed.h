@@ -19,6 +19,7 @@ struct cluster_query {
 /* A zeroed feed with `hosts` set is ready. */
 struct cluster_feed {
     const char *hosts; /* of --host; NULL: Slurm */
+    const char *root;  /* of --root, for Slurm; may be NULL */
     struct cluster_query query;
     bool reads_keys, interrupted; /* interrupted: the child is reaped, but its answer unread */
     json_t *nodes;                /* the first answer, while the second is awaited */

@@ -281,6 +281,7 @@ static void top_init(struct top *t, const struct session *s, const struct top_op
     t->model.readonly = o->readonly;
     text_fit(t->model.filter.user, sizeof t->model.filter.user, o->user);
     t->cluster.hosts = s->hosts;
+    t->cluster.root = s->root;
     server->cluster = s->hosts                  ? CLUSTER_SERVERS
                       : cluster_view_applies(s) ? CLUSTER_SLURM
                                                 : CLUSTER_NONE;

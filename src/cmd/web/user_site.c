@@ -6,6 +6,7 @@
 
 #include "base/location/installation.h"
 #include "base/subprocess.h"
+#include "client/command/cluster_view.h"
 #include "client/command/job_output.h"
 #include "client/command/subcommand.h"
 #include "client/rpc/single_request.h"
@@ -117,7 +118,9 @@ static int get_cluster(const struct user_site *site, const char *subcommand, str
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     auto_free char *divvy = installation_path(INSTALLED_LIBEXEC, "divvy-all"),
                    *root = client_root(site->root);
-    char *argv[] = { divvy, (char *)"--root", root, (char *)subcommand, (char *)"--json", NULL };
+    char *all_nodes = text_same(subcommand, "gpus") ? (char *)"--" CLUSTER_VIEW_OPTION : NULL;
+    char *argv[] = { divvy, (char *)"--root", root, (char *)subcommand, (char *)"--json", all_nodes,
+                     NULL };
     char *of_servers[] = { divvy,
                            (char *)"--host",
                            (char *)site->servers,

@@ -147,8 +147,9 @@ static int check_possible(struct daemon *d, struct job_spec *s, struct err *e)
         return 0;
     if (why.clauses[0].code == REASON_NO_GPU_OPEN && has_slurm_gpu(gpus_cached_inventory(d)))
         return err_set(e, -EINVAL,
-                       "Slurm allocates the GPUs of this node; use sbatch or srun, or ask the "
-                       "administrator to put 'cluster: slurm' in divvy.yaml");
+                       "Slurm allocates the GPUs of this node; use sbatch or srun, or with "
+                       "'cluster: slurm' in divvy.yaml, divvy submit or divvy run. Services and "
+                       "bookings need a GPU in pool queue");
     struct request any = { .kind = REQUEST_GPUS, .count = r->count };
     if (!typed || place_possible(gpus_cached_inventory(d), &any, NULL, NULL) == PLACE_NEVER)
         return format_reason_to_err(e, -EINVAL, &why, clock_now());

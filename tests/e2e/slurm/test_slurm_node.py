@@ -11,6 +11,7 @@ import harness
 from clocks import Clock
 from recorded_use import add_hours, database, noon_us
 from terminal import Terminal
+from web_process import WebProcess
 
 
 def start(box, config=""):
@@ -56,7 +57,8 @@ def test_usage_that_was_recorded_under_a_uid_joins_the_users_row(box):
     assert hours() == {user.pw_name: 7, nameless: 8}
 
 
-def test_a_job_that_is_being_requeued_gets_no_slice(box):
+@pytest.mark.parametrize("restart", [False, True])
+def test_a_job_that_is_being_requeued_gets_no_slice(box, restart):
     clock = Clock(box)
     divvy = start(box)
     request = {"count": 1, "kind": "slices", "profile": "7g.80gb"}
@@ -72,6 +74,9 @@ def test_a_job_that_is_being_requeued_gets_no_slice(box):
     harness.until(lambda: state(first) == "held", "the first job has the GPU")
     assert state(second) == "waiting"
     assert not deferred(first) and deferred(second)
+    if restart:
+        divvy.kill()
+        divvy.start()
     divvy.ask("POST", "/v1/leases/return", first)
     assert state(second) == "waiting"
     clock.move(60)
@@ -94,6 +99,26 @@ def test_it_shows_the_cluster_unless_it_has_a_queue(box):
     assert json.loads(divvy.run("gpus", "--json", env=env).stdout)["cards"][0]["pool"] == "slurm"
     divvy.run("pool", "all", "queue")
     assert asks_slurm() == [False] * 3
+
+
+def test_top_and_the_page_get_the_gpus_of_all_nodes(box):
+    divvy = start(box, "cluster: slurm\n")
+    summary = json.dumps({"divvy": divvy.json("gpus")}, separators=(",", ":"))
+    (box.folder / "nodes").write_text("".join(f"{name}|idle|unit:mem:8|{summary}\n" for name in ("north", "south")))
+    harness.write_program(box.folder / "sinfo", '#!/bin/sh\ncat "${0%/*}/nodes"\n')
+    harness.write_program(box.folder / "squeue", "#!/bin/sh\n")
+    env = {"PATH": f"{box.folder}:{divvy.env['PATH']}", "COLUMNS": "150"}
+    frame = divvy.run("top", "--once", env=env).stdout
+    assert frame.count("gpu0 ") == 2 and "north" in frame and "south" in frame, frame
+    with WebProcess(divvy, env=env) as web:
+        nodes = web.log_in().get("/cluster/gpus").json()
+    assert {name: len(node["cards"]) for name, node in nodes.items()} == {"north": 1, "south": 1}
+
+
+@pytest.mark.parametrize("verb", ["ssh", "jupyter"])
+def test_ide_says_that_it_does_not_work_on_a_cluster(box, verb):
+    done = start(box, "cluster: slurm\n").run("ide", verb, "--gpus=1", check=False)
+    assert done.returncode == 1 and "does not work on a Slurm cluster" in " ".join(done.stderr.split())
 
 
 def test_doctor_accepts_a_request_that_divvys_sbatch_runs(box, divvy):

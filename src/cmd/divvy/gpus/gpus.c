@@ -79,18 +79,19 @@ int subcommand_gpus(struct session *s, int argc, char **argv)
 {
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
     struct gpus_view_options look = { .screen = &s->screen, .user_name = user_name };
-    bool details = false, only_free = false;
+    bool details = false, only_free = false, of_cluster = false;
     const struct option_row rows[] = {
         { "long", 'l', NULL, "also show UUIDs, bus addresses and the memory of each slice",
           OPTION_FLAG(&details) },
         { "free", 'f', NULL, "list only what a job could get now, and until when",
           OPTION_FLAG(&only_free) },
+        { CLUSTER_VIEW_OPTION, 0, NULL, NULL, OPTION_FLAG(&of_cluster) },
         { 0 },
     };
     struct option_syntax syntax = { rows, .doc = doc };
     option_rows_parse(s, &syntax, argc, argv);
     look.details = details;
-    if (cluster_view_replaces_node(s))
+    if (of_cluster || cluster_view_replaces_node(s))
         return cluster_gpus_print(s, &look, only_free);
     if (only_free)
         return gpus_print_free(s);

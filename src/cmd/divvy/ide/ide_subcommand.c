@@ -1,6 +1,7 @@
 /* `divvy ide`: the table of verbs, and the job options that they share. */
 #include "cmd/divvy/ide/ide.h"
 
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -97,6 +98,12 @@ int ide_job_check(const struct ide_job *job, const struct session *s)
                                      .command = placeholder,
                                      .checked = true };
     struct err e = ERR_INIT;
+    if (s->cluster) {
+        err_set(&e, -ENOTSUP,
+                "divvy ide does not work on a Slurm cluster; start your notebook server with divvy "
+                "run, and connect to the node that divvy queue shows");
+        return subcommand_fail(s, &e);
+    }
     if (submission_make(s, &submission, &spec, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
     if (request_tasks(&spec.request) > 1)
