@@ -33,6 +33,7 @@ def test_the_files_keep_the_limits_and_name_what_is_lost(box):
     conf, notes = generate("soft", "soft_defaults: on\nkill_wait: 5m\noom_rerun: on\n")
     assert "DefaultTime" not in conf and " MaxTime=10080\n" in conf and "\nKillWait=300\n" in conf
     assert "not carried over: the use of free RAM" in notes and "not carried over: oom_rerun" in notes
+    assert "Slurm refuses a user until sacctmgr adds them" in notes and "the GPU memory in the tables" in notes
     assert "Gres=gpu:a100:1," in conf and ",unit:mem:8," in conf
     assert [card["pool"] for card in divvy.json("gpus")["cards"]] == ["queue"] * 2
 

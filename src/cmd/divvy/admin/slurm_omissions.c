@@ -33,7 +33,8 @@ void slurm_omissions_add(struct text *t, const struct divvyd_config *c)
     } rows[] = {
         { true, "past usage, and Divvy's access to earlier jobs and their logs" },
         { true, "--freeze, --retries, --again, --gpu-mem auto, --container, hooks such as "
-                "--on-end, the tables of sweeps, and divvy ide, attach and signal" },
+                "--on-end, and divvy ide, attach and signal" },
+        { true, "the GPU memory in the tables of sweeps" },
         { true, "services and bookings, except on GPUs that stay in pool queue" },
         { true, "a default of CPUs and RAM for each server; all get that of the smallest" },
         { true, "the refusal of a job that exceeds max_time or a quota; it waits forever" },
@@ -60,7 +61,8 @@ void slurm_omissions_add(struct text *t, const struct divvyd_config *c)
         { c->pam, "pam" },
         { !c->setuid, "the ban on setuid programs in jobs" },
         { c->operators, "the rights of operators over jobs; use sacctmgr's AdminLevel" },
-        { c->account_count, "new members of groups; add each with sacctmgr" },
+        { true,
+          "new users and new members of groups; Slurm refuses a user until sacctmgr adds them" },
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         if (rows[i].applies)

@@ -7,6 +7,7 @@
 #include "base/macros.h"
 #include "base/parse/shell_quote.h"
 #include "base/strv.h"
+#include "client/command/cluster.h"
 #include "client/command/job_output.h"
 #include "client/render/job_name.h"
 #include "client/render/job_status_message.h"
@@ -228,6 +229,7 @@ int task_results_read(struct client *c, const struct sweep *s, const bool *wante
 struct writer_search {
     const struct sweep *sweep;
     const struct job_view *job;
+    uint64_t key; /* of that job among the sweep's tasks */
     bool found;
 };
 
@@ -251,7 +253,7 @@ static void check_writer(size_t position, const struct job_view *run, void *arg)
 {
     struct writer_search *search = arg;
     const struct job_view *job = search->job;
-    if (search->sweep->tasks[position].id == job->id || !run->start_wall_us)
+    if (search->sweep->tasks[position].id == search->key || !run->start_wall_us)
         return;
     search->found |= has_same_log(job, run, false) || has_same_log(job, run, true);
 }
@@ -259,7 +261,9 @@ static void check_writer(size_t position, const struct job_view *run, void *arg)
 bool task_shares_log(struct client *c, const struct job_view *v)
 {
     AUTO(sweep) struct sweep sweep = { .tasks = NULL };
-    struct writer_search search = { .sweep = &sweep, .job = v };
+    struct writer_search search = { .sweep = &sweep,
+                                    .job = v,
+                                    .key = cluster_job_key(c, v->id, v->array_id, v->array_index) };
     bool is_task = v->array_id || v->batch_id;
     if (!is_task || sweep_read(c, v, SWEEP_OF_BATCH, &sweep, NULL) < 0)
         return false;
