@@ -333,6 +333,7 @@ int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e)
     l.has = slurm_node_gres(s, l.node);
     l.autodetect = slurm_autodetect_line(s);
     l.plugin = slurm_plugin_line(s) != NULL;
+    slurm_check_slurmd(&l);
     for (size_t i = 0; slurm_device_rules[i]; i++)
         slurm_device_rules[i](&l);
     for (size_t i = 0; slurm_job_rules[i]; i++)

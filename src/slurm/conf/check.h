@@ -33,10 +33,12 @@ struct slurm_site {
     struct device_numbers numbers;
     /* Paths in gres.conf and plugstack.conf that do not exist; only the first of each list. */
     char **missing;
-    bool all_requests; /* the plugin has requests=all, or is about to get it (room_gres.h) */
-    bool leaving;      /* Divvy is being removed from the node */
-    bool no_nvml_link; /* libnvidia-ml.so.1 exists, but libnvidia-ml.so does not */
-    bool hybrid;       /* both cgroup v1 and cgroup v2 are mounted */
+    bool all_requests;  /* the plugin has requests=all, or is about to get it (room_gres.h) */
+    bool leaving;       /* Divvy is being removed from the node */
+    bool no_nvml_link;  /* libnvidia-ml.so.1 exists, but libnvidia-ml.so does not */
+    bool slurmd_absent; /* these are this host's files, and it runs no slurmd */
+    bool has_installer; /* install.sh wrote the files */
+    bool hybrid;        /* both cgroup v1 and cgroup v2 are mounted */
 };
 
 #define SLURM_SITE_INIT                                                                            \

@@ -21,6 +21,7 @@ extern slurm_rule *const slurm_device_rules[]; /* NULL-terminated */
 extern slurm_rule *const slurm_job_rules[];
 extern slurm_rule *const slurm_plain_gpu_rules[];
 extern slurm_rule *const slurm_policy_rules[]; /* only for a node that has slices on demand */
+slurm_rule slurm_check_slurmd;
 
 /*
  * Adds a finding for the line `at`, or for `file` if `at` is NULL (a missing setting). `take_wrong`

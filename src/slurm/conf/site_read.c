@@ -20,9 +20,11 @@
 #include "slurm/conf/config_lookups.h"
 #include "slurm/conf/plugin/plugin_probe.h"
 #include "slurm/conf/plugin/plugstack.h"
+#include "slurm/conf/slurmd_process.h"
 
 #define FILE_MAX (16u << 20)
 #define DEPTH_MAX 8
+#define INSTALLER_RECORDS "/etc/slurm/.divvy" /* of install_functions.sh */
 
 /* The directories of packages, of a configless slurmd's cache, and of source builds. */
 static const char *const dirs[] = { "/etc/slurm", "/run/slurm/conf", "/etc/slurm-llnl",
@@ -305,4 +307,10 @@ void slurm_site_check_files(struct slurm_site *s, const char *driver_root)
     s->hybrid = has_hybrid_cgroups();
     if (slurm_plugin_line(s))
         s->plugin_not_loaded = slurm_plugin_probe(s->conf_name) == SLURM_PLUGIN_NOT_LOADED;
+}
+
+void slurm_site_check_slurmd(struct slurm_site *s)
+{
+    s->slurmd_absent = slurmd_process_find().absent;
+    s->has_installer = access(INSTALLER_RECORDS, F_OK) == 0;
 }

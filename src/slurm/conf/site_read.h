@@ -25,4 +25,7 @@ int slurm_site_read(const char *dir, const char *node, struct slurm_site *ret, s
  */
 void slurm_site_check_files(struct slurm_site *s, const char *driver_root);
 
+/* Sets `slurmd_absent` and `has_installer`. Only for the files that this host's slurmd reads. */
+void slurm_site_check_slurmd(struct slurm_site *s);
+
 #endif

@@ -139,6 +139,7 @@ static void check_slurm(const char *driver_root, struct facts *f, struct finding
         (void)device_numbers_read(driver_root ? driver_root : "/", &site.numbers, NULL);
         site.inv = *inventory_of(f); /* borrowed */
         slurm_site_check_files(&site, driver_root);
+        slurm_site_check_slurmd(&site);
         r = slurm_check(&site, found, &e);
         site.inv = (struct inventory){ .gpus = NULL };
         drop_repeats(found);

@@ -37,6 +37,8 @@ static int check(const struct session *s, const struct slurm_args *c)
     (void)device_numbers_read(root ? root : "/", &site.numbers,
                               NULL); /* on failure, slices are not checked */
     slurm_site_check_files(&site, root);
+    if (!c->dir && !c->node) /* they may name a copy, or another node */
+        slurm_site_check_slurmd(&site);
     if (slurm_check(&site, &found, &e) < 0)
         return subcommand_fail(s, &e);
     AUTO(slurm_static_types) struct slurm_static_types types = { .rows = NULL };

@@ -465,6 +465,8 @@ static int run_iteration(struct slurm_sync_state *s, struct err *e)
         sync_summary(s);
         s->quiet = false;
     }
+    if (!s->call->once)
+        sync_dead_jobs(s);
     track_outage(s, cause); /* a slow slurmctld must not lengthen the next outage */
     return r < 0 || s->call->once ? r : wait_for_change(s, cause, e);
 }
@@ -503,7 +505,7 @@ int slurm_sync(const struct session *session, const struct slurm_args *c)
     int r;
     if (find_file(&s, &e) < 0)
         return subcommand_fail(session, &e);
-    s.outage.seen_boot_us = clock_now().boot_us;
+    s.outage.seen_boot_us = s.dead_jobs.searched_boot_us = clock_now().boot_us;
     do {
         r = run_iteration(&s, &e);
         client_close(take_ptr(s.client));

@@ -46,6 +46,11 @@ struct slurm_sync_state {
         bool failed;
         bool withdrawn; /* none can be sent, and slurmctld has no earlier one */
     } summary;
+    struct {
+        int64_t searched_boot_us; /* or the start of sync */
+        unsigned registrations;   /* that slurmd was asked for */
+        bool done;
+    } dead_jobs;
 };
 
 /* Runs a Slurm command. `ret_output` may be NULL; else the caller frees it. */
@@ -59,6 +64,9 @@ void sync_waits(struct slurm_sync_state *s, json_t *leases, int64_t now_wall_us)
  * (slurm/conf/job_reconcile.h).
  */
 int sync_jobs(struct slurm_sync_state *s, json_t *leases, struct err *e);
+
+/* Has Slurm end the jobs that died with the node's last boot, until none is left. */
+void sync_dead_jobs(struct slurm_sync_state *s);
 
 /* Publishes the node's summary if that is due. Reports its failures itself, once. */
 void sync_summary(struct slurm_sync_state *s);
