@@ -12,6 +12,7 @@ state=/var/spool/slurmctld
 node_files=(slurm.conf gres.conf cgroup.conf plugstack.conf job_submit.lua)
 clock_tolerance=60 # seconds; MUNGE refuses a message after 300
 patience=300       # seconds for a daemon to start
+unused_port=47913
 probe=.divvy-probe-$$-$RANDOM
 declare -A content # the files, in base64
 members=()         # the cluster's users, as NAME:UID:GID:HOME
@@ -172,6 +173,70 @@ check_clock() { # HOST
     fi
 }
 
+# Prints "PORT PID" of a process that listens as srun does, on any unprivileged port. It reads nothing.
+listen() { # [FIRST-LAST]
+    # shellcheck disable=SC2016  # Perl's variables
+    setpriv --reuid=65534 --regid=65534 --clear-groups perl -MIO::Socket::INET -e '
+        my ($first, $last) = split /-/, $ARGV[0] || "0-0";
+        for my $port (reverse $first .. $last) {
+            my $socket = IO::Socket::INET->new(Listen => 128, LocalPort => $port) or next;
+            my $pid = fork // exit 1;
+            if ($pid) { print $socket->sockport, " $pid\n"; exit }
+            close STDOUT;
+            sleep 600;
+            exit;
+        }
+        exit 1' "${1:-}" 2>/dev/null
+}
+
+# Slurm's daemons may not run yet, so a refusal shows that the path is open, except at the port of `listen`.
+check_port() { # NAME PORT LISTENING_PORT
+    local error
+    # shellcheck disable=SC2016  # expanded there
+    error=$(LC_ALL=C timeout 10 bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2" 2>&1) && return
+    [[ $2 != "$3" && $error = *refused* ]] || echo "$1:$2"
+}
+
+check_ports() { # NAME:PORT:LISTENING_PORT...
+    local target closed
+    closed=$(for target in "$@"; do
+        IFS=: read -ra target <<<"$target"
+        check_port "${target[@]}" &
+    done | sort | paste -sd' ')
+    [ -z "$closed" ] || echo "it cannot connect to $closed; allow all TCP connections between the machines"
+}
+
+setting() { settings slurm.conf | sed -n "s/^$1=//Ip" | grep -m 1 . || echo "$2"; } # KEY DEFAULT
+
+ports_of() { # NAME
+    [[ " ${nodes[*]} " != *" $1 "* ]] || setting SlurmdPort 6818
+    [ "$1" = "$controller" ] || return 0
+    setting SlurmctldPort 6817 | cut -d- -f1
+    setting AccountingStoragePort 6819
+}
+
+# Each machine must reach Slurm's daemons on all others, and an srun that waits there.
+check_connections() {
+    local i port listening pid range machines=("${nodes[@]}") logins=("${hosts[@]}") targets=() pids=()
+    [[ " ${nodes[*]} " = *" $controller "* ]] || machines+=("$controller") logins+=('')
+    range=$(setting SrunPortRange '')
+    for i in "${!machines[@]}"; do
+        read -r listening pid < <(on "${logins[i]}" listen "$range")
+        pids+=("$pid")
+        for port in $(ports_of "${machines[i]}") "${listening:-${range#*-}}"; do
+            targets+=("${machines[i]}:${port:-$unused_port}:${listening:-none}") # without Perl, nothing listens
+        done
+    done
+    for i in "${!machines[@]}"; do
+        # shellcheck disable=SC2046  # several targets
+        on "${logins[i]}" check_ports $(printf '%s\n' "${targets[@]}" | grep -v "^${machines[i]}:") |
+            sed "s/^/${machines[i]}: /"
+    done
+    for i in "${!machines[@]}"; do
+        [ -z "${pids[i]}" ] || on "${logins[i]}" kill "${pids[i]}"
+    done
+}
+
 sql() { "$(command -v mariadb || echo mysql)" --batch --skip-column-names -e "$1"; }
 
 check_database() {
@@ -248,6 +313,7 @@ check_all() {
             check_clock "${hosts[i]}" 2>/dev/null
         } | sed "s/^[^ ]/${nodes[i]}: &/"
     done
+    check_connections 2>/dev/null
 }
 
 # ---- changes: each can be repeated, and a record precedes what it records ----
@@ -353,7 +419,10 @@ switch_commands() {
     has_joined && return
     install -d -m 755 "${yaml%/*}" || return
     [ -z "$(tail -c 1 "$yaml" 2>/dev/null)" ] || echo >>"$yaml"
-    (umask 022 && echo 'cluster: slurm' >>"$yaml")
+    (umask 022 && echo 'cluster: slurm' >>"$yaml") || return
+    if divvy status >/dev/null 2>&1; then # the login node needs no divvyd
+        quietly divvy reload || echo "divvyd has not read $yaml again; correct it, and run divvy reload" >&2
+    fi
 }
 
 join() { # "GPU..." "INDEX,...": the GPUs to give to Slurm, and the plain GPUs
@@ -408,7 +477,7 @@ main() {
     done
     switch_commands || stop "Setting 'cluster: slurm' on $controller"
     for i in "${!nodes[@]}"; do
-        wait_until "${nodes[i]} is not in service; read journalctl -u slurmd there" node_answers "${nodes[i]}"
+        wait_until "${nodes[i]} is not in service; run divvy slurm check there" node_answers "${nodes[i]}"
         echo "divvy slurm check on ${nodes[i]}:"
         on "${hosts[i]}" divvy slurm check || status=1
     done
