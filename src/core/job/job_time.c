@@ -50,6 +50,15 @@ void job_time_on_default(struct job_attrs *f, const struct job_time_default *d, 
         f->ends_with_booking = false;
 }
 
+void job_time_on_default_lowered(struct job_attrs *f, const struct job_time_default *d,
+                                 int64_t now_wall_us)
+{
+    struct job_time_default allowed = *d;
+    allowed.default_us = shorter(d->default_us, d->longest_us);
+    job_time_on_default(f, &allowed, now_wall_us);
+    f->default_limit = true;
+}
+
 void job_time_on_changed(struct job_attrs *f, const struct job_attrs *spec, bool names_limit)
 {
     if (names_limit)

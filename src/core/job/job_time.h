@@ -38,6 +38,12 @@ void job_time_on_submitted(struct job_attrs *f, int64_t stated_us, bool awaits_b
 /* A job without --time gets the default. A soft limit also ends by the job's deadline. */
 void job_time_on_default(struct job_attrs *f, const struct job_time_default *d,
                          int64_t now_wall_us);
+/*
+ * The default limit of a waiting job is no longer allowed. It gets that of a new job, but at most
+ * `d->longest_us`, which must not be 0.
+ */
+void job_time_on_default_lowered(struct job_attrs *f, const struct job_time_default *d,
+                                 int64_t now_wall_us);
 /* A waiting job takes the time of its changed spec. `names_limit`: the change has a --time. */
 void job_time_on_changed(struct job_attrs *f, const struct job_attrs *spec, bool names_limit);
 /* A share may grow up to `bound_us`; 0: not at all. Applies when it is queued, and when placed. */

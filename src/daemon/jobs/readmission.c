@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/default_limit.h"
 #include "daemon/jobs/internal.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/store/job_update.h"
@@ -175,10 +176,15 @@ bool readmission_is_too_long(const struct job *j, int64_t limit_us)
     return longest_us && (!limit_us || limit_us > longest_us);
 }
 
+static bool has_forbidden_limit(const struct job *j)
+{
+    return !j->limit_granted && readmission_is_too_long(j, j->limit_us);
+}
+
 static const char *time_refusal(const struct job *j)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    if (j->limit_granted || !readmission_is_too_long(j, j->limit_us))
+    if (!has_forbidden_limit(j))
         return NULL;
     text_add(&t, "its time limit must be at most ");
     text_add_limit(&t, longest_limit_us(j));
@@ -195,6 +201,7 @@ struct pass_entry {
 
 struct pass {
     struct map verdicts; /* key -> struct pass_entry; a sweep needs only one */
+    struct lowered_limits lowered;
     uint64_t moved, refused;
     const struct job *first_moved, *first_refused;
 };
@@ -205,6 +212,7 @@ static void pass_done(struct pass *p)
     for (size_t i = 0; (entry = map_next(&p->verdicts, &i));)
         free(entry);
     map_done(&p->verdicts);
+    lowered_limits_done(&p->lowered);
 }
 
 /* Has everything that `judge` reads. */
@@ -304,7 +312,11 @@ static int check(struct pass *p, struct job *j, struct err *e)
     if (moves(j, &v))
         count_job(j, &p->moved, &p->first_moved);
     r = save(j, &v, e);
-    if (r == 0 && !is_replica)
+    if (r < 0 || is_replica)
+        return r;
+    if (!v.refusal && job_lacks_time(&j->facts) && has_forbidden_limit(j))
+        r = default_limit_lower(&p->lowered, j, e);
+    if (r == 0)
         set_refusal(p, j, v.refusal ? v.refusal : time_refusal(j));
     return r;
 }
@@ -320,6 +332,9 @@ static void log_pass(const struct pass *p)
     if (j)
         job_log(j, LOG_NOTE, "moved to the account %s and the QOS %s; moved jobs: %" PRIu64,
                 j->account, j->qos, p->moved);
+    if (p->lowered.count)
+        log_line(LOG_NOTE, "waiting jobs without --time that got a shorter time limit: %" PRIu64,
+                 p->lowered.count);
     j = p->first_refused;
     if (j)
         job_log(j, LOG_WARN, "cannot start: %s; jobs that are no longer allowed: %" PRIu64,

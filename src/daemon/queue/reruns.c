@@ -22,11 +22,11 @@ struct text *rerun_note(struct text *notes)
     return notes;
 }
 
-static int take_soft_time(const struct job_row *row, void *spec)
+static int forget_default_limit(const struct job_row *row, void *spec)
 {
     struct job_spec *s = spec;
     s->copy_of = row->array_id ? row->array_id : row->id;
-    if (row->soft_time)
+    if (job_lacks_time(&row->facts))
         s->limit_us = 0; /* it was the default, and is again */
     return 0;
 }
@@ -42,8 +42,8 @@ int rerun_read_spec(struct daemon *d, uint64_t id, struct job_spec *ret, struct 
     ret->deadline_wall_us = 0;
     ret->hold = JOB_HOLD_NONE;
     job_spec_forget_defaults(ret);
-    return store_each_job(d->store, &(struct job_query){ .id = id, .limit = 1 }, take_soft_time,
-                          ret, e);
+    return store_each_job(d->store, &(struct job_query){ .id = id, .limit = 1 },
+                          forget_default_limit, ret, e);
 }
 
 /* `to` is as long as `from`. */

@@ -13,6 +13,7 @@
 #include "core/sched/overtime/overtime.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/jobs/changed_by.h"
+#include "daemon/jobs/default_limit.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/readmission.h"
 #include "daemon/jobs/share_bound.h"
@@ -217,17 +218,6 @@ static bool has_share(const struct job *j)
     return p->count && p->items[0].part.kind == ALLOCATION_SHARE;
 }
 
-/* Once `soft_time` is gone, a resubmission would take the limit in the spec for a request. */
-static int drop_default_from_spec(const struct job *j, struct err *e)
-{
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
-    int r = store_job_spec(j->daemon->store, j->id, &spec, e);
-    if (r < 0 || spec.limit_us != j->limit_us)
-        return r;
-    spec.limit_us = 0;
-    return store_set_spec(j->daemon->store, j->array_id ? j->array_id : j->id, &spec, e);
-}
-
 static int change_running(struct job *j, const struct api_caller *who, json_t *change,
                           char **ret_note, struct err *e)
 {
@@ -252,8 +242,8 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
         r = time_extension_check(j, who, limit_us, ret_note, e);
     if (r == 0 && !commit_begin_write(j->daemon))
         r = commit_write_error(j->daemon, e);
-    if (r == 0 && j->soft_time)
-        r = drop_default_from_spec(j, e);
+    if (r == 0 && job_lacks_time(&j->facts))
+        r = default_limit_drop_from_spec(j, NULL, e);
     if (r < 0)
         return r;
     if (who->is_operator)

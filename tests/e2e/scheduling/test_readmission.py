@@ -18,6 +18,7 @@ slow = pytest.mark.slow
 
 ANNA, BEN = 20001, 20002
 LAB = 30001
+HOUR = 3600 * 10**6
 GPU = ("--gpus", "1")
 ANYWHERE = ("--chdir", "/", "--output", "/dev/null")
 SLEEP = ("--", "sleep", "600")
@@ -137,9 +138,9 @@ def test_a_copy_gets_the_current_default_account(box):
         (("--qos", "top"), "qos: {top: {priority: 1}}", "", "there is no QOS 'top'"),
         (("--time", "5d"), "max_time: 7d", "max_time: 3d", "at most 3d"),
         (("--time", "5h"), "", "user_limits: {max_time: 4h}", "at most 4h"),
-        ((), "soft_defaults: on\nmax_time: 7d", "soft_defaults: on\nmax_time: 3d", "change its --time"),
+        (("--signal", "USR1@5h"), "default_time: 7d", "default_time: 4h\nmax_time: 4h", "change its --time"),
     ],
-    ids=["user", "account", "qos-users", "qos", "max-time", "user-time", "default-time"],
+    ids=["user", "account", "qos-users", "qos", "max-time", "user-time", "early-signal"],
 )
 def test_a_job_that_is_no_longer_allowed_waits_aside_and_resumes(box, options, before, after, words):
     site = Site(box, 2, before)
@@ -159,6 +160,53 @@ def test_a_job_that_is_no_longer_allowed_waits_aside_and_resumes(box, options, b
     assert site.reload(before) == (0, 0)
     started = divvy.wait_state(job, "running")
     assert {key: started[key] for key in asked} == asked
+
+
+@slow
+@pytest.mark.parametrize(
+    "before, after, hours",
+    [
+        ("soft_defaults: on\nmax_time: 7d", "soft_defaults: on\ndefault_time: 12h\nmax_time: 3d", 72),
+        ("soft_defaults: on", "soft_defaults: on\nuser_limits: {max_time: 8h}", 8),
+        ("default_time: 7d", "default_time: 12h\nmax_time: 3d", 12),
+        ("default_time: 7d", "max_time: 3d", 72),
+    ],
+    ids=["soft", "user-limit", "hard", "no-default"],
+)
+def test_a_lower_max_time_strands_no_job_without_time(box, before, after, hours):
+    site = Site(box, 1, before)
+    divvy = site.divvy
+    busy = site.occupy()
+    sweep = site.submit(*GPU, "--array", "1-2", command=("--", "true"))
+    stated = site.submit(*GPU, "--time", "4h", "--hold")
+    assert site.reload(after) == (0, 0)
+    assert "maximum was lowered" in " ".join(divvy.run("show", sweep + 1, user=ANNA).stdout.split())
+    divvy.run("change", sweep, "--name", "other", user=ANNA)
+    divvy.kill()
+    divvy.start()
+    site.end(busy)
+    for task in sweep, sweep + 1:
+        ended = divvy.wait(task)
+        assert (ended["state"], ended["limit_us"]) == ("completed", hours * HOUR)
+    assert "maximum was lowered" in " ".join(divvy.run("show", sweep + 1, user=ANNA).stdout.split())
+    assert divvy.show(stated)["limit_us"] == 4 * HOUR
+
+
+@slow
+def test_a_default_changes_only_once_it_waits_and_is_too_long(box):
+    site = Site(box, 1, "default_time: 5h")
+    divvy = site.divvy
+    running = divvy.wait_state(site.submit(*GPU), "running")["id"]
+    done = divvy.wait(site.submit(command=("--", "true")))["id"]
+    waiting = site.submit(*GPU, "--hold")
+    site.reload("default_time: 1h", "max_time: 5h")
+    assert divvy.show(waiting)["limit_us"] == 5 * HOUR
+    site.reload("default_time: 1h", "max_time: 2h")
+    assert [divvy.show(job)["limit_us"] for job in (running, waiting)] == [5 * HOUR, HOUR]
+    assert divvy.show(divvy.submit("--again", done, user=ANNA))["limit_us"] == HOUR
+    divvy.run("requeue", running)
+    until(lambda: divvy.show(running)["attempt"] == 2, "it runs again")
+    assert divvy.show(running)["limit_us"] == HOUR
 
 
 @slow

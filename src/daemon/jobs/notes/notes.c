@@ -138,8 +138,18 @@ static void note_earlier_run(const struct job *j)
     job_add_note(j, (struct job_note){ .text = text, .kind = JOB_NOTE_DETAIL });
 }
 
+static void repeat_lowered_limit(const struct job *j)
+{
+    auto_json json_t *earlier = store_job_notes(j->daemon->store, j->id, j->attempts - 1);
+    int at = job_notes_find(earlier, NOTE_LOWERED_LIMIT);
+    if (at >= 0)
+        job_add_note(j, job_notes_at(earlier, (size_t)at));
+}
+
 void job_add_launch_notes(const struct job *j, const struct jobdir_spec *spec)
 {
+    if (job_lacks_time(&j->facts))
+        repeat_lowered_limit(j);
     note_hook_in_empty_path(j, spec);
     if (j->request.no_shim && j->attempt->place.count && j->attempt->place.items[0].shim)
         advise(j, "--no-shim is ignored, because this server now requires the CUDA shim");

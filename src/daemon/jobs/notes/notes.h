@@ -14,6 +14,9 @@
 struct job;
 struct jobdir_spec;
 
+/* The topic of the only note that passes from one attempt to the next. */
+#define NOTE_LOWERED_LIMIT "lowered_limit"
+
 /* New advice also goes to `divvy run` on a terminal. */
 void job_add_note(const struct job *j, struct job_note note);
 /* The note may be from an earlier divvyd. */

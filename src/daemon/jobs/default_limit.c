@@ -1,0 +1,78 @@
+#include "daemon/jobs/default_limit.h"
+
+#include <stdlib.h>
+
+#include "daemon/daemon.h"
+#include "daemon/jobs/notes/notes.h"
+#include "daemon/store/job_update.h"
+
+static uint64_t spec_id(const struct job *j)
+{
+    return j->array_id ? j->array_id : j->id;
+}
+
+/* Another limit in the spec is the --time that the array's other tasks were given later. */
+int default_limit_drop_from_spec(const struct job *j, struct job_warn_signal *ret_warning,
+                                 struct err *e)
+{
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    int r = store_job_spec(j->daemon->store, j->id, &spec, e);
+    if (r == 0 && spec.limit_us && spec.limit_us == j->limit_us) {
+        spec.limit_us = 0;
+        r = store_set_spec(j->daemon->store, spec_id(j), &spec, e);
+    }
+    if (r == 0 && ret_warning)
+        *ret_warning = spec.warning;
+    return r;
+}
+
+void lowered_limits_done(struct lowered_limits *l)
+{
+    struct job_warn_signal *warning;
+    for (size_t i = 0; (warning = map_next(&l->warnings, &i));)
+        free(warning);
+    map_done(&l->warnings);
+}
+
+static int prepare_spec(struct lowered_limits *l, const struct job *j, struct err *e)
+{
+    struct job_warn_signal warning;
+    if (map_get(&l->warnings, spec_id(j)))
+        return 0;
+    int r = default_limit_drop_from_spec(j, &warning, e);
+    if (r == 0)
+        map_put(&l->warnings, spec_id(j), mem_dup(&warning, sizeof warning));
+    return r;
+}
+
+static void add_note(const struct job *j)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, "this job had no --time, and the maximum was lowered while it waited, so its time "
+                 "limit became ");
+    text_add_limit(&t, j->limit_us);
+    job_add_note(j, (struct job_note){ .text = t.buf, .topic = NOTE_LOWERED_LIMIT });
+}
+
+int default_limit_lower(struct lowered_limits *l, struct job *j, struct err *e)
+{
+    struct daemon *d = j->daemon;
+    struct job_attrs f = j->facts;
+    struct job_time_default usual = job_default_time(d, &f);
+    job_time_on_default_lowered(&f, &usual, clock_now().wall_us);
+    if (!commit_begin_write(d))
+        return commit_write_error(d, e);
+    int r = prepare_spec(l, j, e);
+    if (r < 0 || job_warn_signal_check(map_get(&l->warnings, spec_id(j)), f.limit_us, NULL) < 0)
+        return r;
+    r = store_set_attrs(d->store, &f, j->notify_flags, j->why, e);
+    if (r < 0)
+        return r;
+    job_dequeue(j);
+    j->facts = f;
+    job_enqueue(j);
+    add_note(j);
+    api_job_changed(d->api, j->id);
+    l->count++;
+    return 0;
+}
