@@ -50,6 +50,11 @@ enum membership users_in_group(struct daemon *of, const struct api_caller *who, 
     return MEMBER_NO;
 }
 
+enum membership users_is_member(struct daemon *of, const struct api_caller *who, const char *group)
+{
+    return users_in_group(of, who, group);
+}
+
 bool users_group_id(struct daemon *of, const char *group, gid_t *ret)
 {
     (void)of, (void)group;

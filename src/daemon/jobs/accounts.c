@@ -53,7 +53,7 @@ static enum membership is_member(struct daemon *d, const struct config_account *
 {
     enum membership is = has_word(&a->users, user) ? MEMBER_YES : MEMBER_NO;
     for (size_t i = 0; i < a->groups.count && is != MEMBER_YES; i++) {
-        enum membership in = users_in_group(d, who, a->groups.words[i]);
+        enum membership in = users_is_member(d, who, a->groups.words[i]);
         is = in == MEMBER_NO ? is : in;
     }
     return is;
@@ -143,7 +143,7 @@ static enum membership may_use(struct daemon *d, const struct qos *q, const stru
         has_text(q->users, user_name(d, who->uid)))
         return MEMBER_YES;
     for (char **g = q->groups; g && *g && may != MEMBER_YES; g++) {
-        enum membership in = users_in_group(d, who, *g);
+        enum membership in = users_is_member(d, who, *g);
         may = in == MEMBER_NO ? may : in;
     }
     return may;
@@ -240,8 +240,7 @@ int account_of_user(struct daemon *d, const struct api_caller *who, const char *
     if (!first && d->config.account_count && !who->is_operator)
         return err_set(
             e, -EACCES,
-            "%s may not submit jobs yet. Log in again if you were just added to a group; "
-            "in tmux, run newgrp GROUP. "
+            "%s may not submit jobs yet. If you were just added to a group, try again in a minute. "
             "Administrators: add %s, or a group of theirs, under accounts: in %s",
             user, user, d->paths.config);
     *ret = intern(d, first ? first : user);

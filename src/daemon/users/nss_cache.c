@@ -201,20 +201,59 @@ enum nss_listing nss_cache_listing(struct nss_cache *d, uint32_t uid, uint32_t g
     return LISTING_NO_RECORD;
 }
 
+/* Starts the lookup, if one is due. Returns LOOKUP_GROUPS_MAX if there are too many groups to ask. */
+static uint32_t ask_listing(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now)
+{
+    (void)nss_cache_is_unlisted(d, uid, gid, now, NULL); /* it adds the group */
+    return position_of(member_entry(d, uid)->member, gid);
+}
+
+static bool has_failed(const struct nss_entry *f, int64_t now_us)
+{
+    return f->silent_boot_us || (f->wanted_boot_us && now_us - f->wanted_boot_us >= NSS_TIMEOUT_US);
+}
+
+enum nss_listing nss_cache_last_listing(struct nss_cache *d, uint32_t uid, uint32_t gid,
+                                        struct now now)
+{
+    uint32_t at = ask_listing(d, uid, gid, now);
+    const struct nss_entry *f = member_entry(d, uid);
+    if (at == LOOKUP_GROUPS_MAX)
+        return LISTING_NO_RECORD;
+    if (at >= f->answered)
+        return has_failed(f, now.boot_us) ? LISTING_UNANSWERED : LISTING_NO_RECORD;
+    if (f->member->unlisted[at])
+        return LISTING_NO;
+    bool is_listed = f->state == LOOKUP_FOUND && f->member->history[at] == HISTORY_ONCE_LISTED;
+    return is_listed ? LISTING_YES : LISTING_NO_RECORD;
+}
+
 static bool is_queued(const struct nss_cache *d, const struct nss_entry *f)
 {
     return f->next || d->last == f;
 }
 
-bool nss_entry_is_resolved(struct nss_cache *d, struct nss_entry *f, struct now now)
+/* `known`: there is an older answer to fall back on. */
+static bool is_resolved(struct nss_cache *d, struct nss_entry *f, bool known, struct now now)
 {
-    bool known = f->state != LOOKUP_PENDING;
     if (!f->wanted_boot_us || (known && f->silent_boot_us))
         return true;
     if (!f->urgent && is_queued(d, f))
         d->urgent++;
     f->urgent = true;
     return now.boot_us - f->wanted_boot_us >= (known ? REFRESH_WAIT_US : NSS_TIMEOUT_US);
+}
+
+bool nss_entry_is_resolved(struct nss_cache *d, struct nss_entry *f, struct now now)
+{
+    return is_resolved(d, f, f->state != LOOKUP_PENDING, now);
+}
+
+bool nss_cache_listing_is_resolved(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now)
+{
+    uint32_t at = ask_listing(d, uid, gid, now);
+    struct nss_entry *f = member_entry(d, uid);
+    return at == LOOKUP_GROUPS_MAX || is_resolved(d, f, at < f->answered, now);
 }
 
 /* Removes the first entry, or the first urgent one, from the queue. */
@@ -256,6 +295,7 @@ static bool learn_member(struct nss_entry *f, const struct nss_member *got)
                    m->primary_gid != got->primary_gid;
     if (got->count < m->count) /* groups were added during the lookup */
         f->learnt_boot_us = INT64_MIN;
+    f->answered = got->count;
     m->primary_gid = got->primary_gid;
     memcpy(m->unlisted, got->unlisted, sizeof m->unlisted);
     memcpy(m->listed, got->listed, sizeof m->listed);
@@ -375,6 +415,7 @@ bool nss_cache_restore(struct nss_cache *d, enum lookup_kind kind, const char *k
     f->state = what ? LOOKUP_FOUND : LOOKUP_NONE;
     if (f->member) {
         *f->member = member;
+        f->answered = member.count;
     } else if (!user) {
         f->number = (uint32_t)number;
     } else {

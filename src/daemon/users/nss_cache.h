@@ -40,6 +40,7 @@ struct nss_entry {
     uint32_t number;
     char *name;                /* owned; for a user, set only if FOUND */
     struct nss_member *member; /* owned; only for LOOKUP_MEMBER */
+    uint32_t answered;         /* the first so many groups of `member` have had an answer */
     int64_t learnt_wall_us;    /* time of the last successful lookup */
     int64_t learnt_boot_us;    /* the same; INT64_MIN: before this divvyd started */
     int64_t saved_wall_us;     /* learnt_wall_us in the database; 0: not saved */
@@ -91,6 +92,16 @@ enum nss_listing {
 };
 /* Like nss_cache_is_unlisted, but it also tells a listed user from a missing answer. */
 enum nss_listing nss_cache_listing(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now);
+
+/*
+ * What the directory last said about the user and that group, even to an earlier divvyd.
+ * LISTING_UNANSWERED: it has never answered, and a lookup has failed or timed out. Until then, the
+ * result is LISTING_NO_RECORD.
+ */
+enum nss_listing nss_cache_last_listing(struct nss_cache *d, uint32_t uid, uint32_t gid,
+                                        struct now now);
+/* nss_entry_is_resolved for that question. */
+bool nss_cache_listing_is_resolved(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now);
 
 /* Can the entry be used now? False: its lookup is worth waiting for, so retry shortly. */
 bool nss_entry_is_resolved(struct nss_cache *d, struct nss_entry *f, struct now now);

@@ -27,10 +27,11 @@ struct user_resolver {
     struct daemon *daemon;
     struct nss_cache directory;
     struct nss_workers workers;
-    char **groups;    /* the groups named in divvy.yaml */
-    char *trouble;    /* the logged lookup error, or NULL */
-    struct map words; /* interned */
-    uint64_t version; /* see users_version */
+    char **groups;        /* the groups named in divvy.yaml */
+    char **access_groups; /* those of accounts and QOS */
+    char *trouble;        /* the logged lookup error, or NULL */
+    struct map words;     /* interned */
+    uint64_t version;     /* see users_version */
 };
 
 /* ---- queries ---- */
@@ -99,6 +100,40 @@ enum membership users_in_group(struct daemon *d, const struct api_caller *who, c
     return MEMBER_NO;
 }
 
+static bool is_own_user(uid_t uid)
+{
+    return uid == 0 || uid == geteuid();
+}
+
+/* True if the caller lacks a group that exists, and the directory may list them in it. */
+static bool may_be_listed(struct daemon *d, const struct api_caller *who, const char *group,
+                          gid_t *ret_gid)
+{
+    struct nss_cache *cache = &d->users->directory;
+    const struct nss_entry *user = map_get(&cache->users, who->uid);
+    if (is_own_user(who->uid) || !user || user->state != LOOKUP_FOUND)
+        return false;
+    const struct nss_entry *f = nss_cache_group(cache, group, clock_now());
+    if (f->state != LOOKUP_FOUND || users_in_group(d, who, group) != MEMBER_NO)
+        return false;
+    *ret_gid = f->number;
+    return true;
+}
+
+enum membership users_is_member(struct daemon *d, const struct api_caller *who, const char *group)
+{
+    gid_t gid;
+    if (!may_be_listed(d, who, group, &gid))
+        return users_in_group(d, who, group);
+    enum nss_listing listing =
+        nss_cache_last_listing(&d->users->directory, who->uid, gid, clock_now());
+    if (d->event) /* not during records_check */
+        nss_workers_run(&d->users->workers);
+    if (listing == LISTING_UNANSWERED)
+        return MEMBER_UNKNOWN;
+    return listing == LISTING_YES ? MEMBER_YES : MEMBER_NO;
+}
+
 bool users_group_id(struct daemon *d, const char *group, gid_t *ret)
 {
     const struct nss_entry *f = nss_cache_group(&d->users->directory, group, clock_now());
@@ -126,15 +161,15 @@ bool users_caller_resolved(struct daemon *d, const struct api_caller *who)
     struct now now = clock_now();
     bool known =
         nss_entry_is_resolved(&p->directory, nss_cache_user(&p->directory, who->uid, now), now);
+    gid_t gid;
+    for (char **g = p->access_groups; g && *g; g++)
+        if (may_be_listed(d, who, *g, &gid) &&
+            !nss_cache_listing_is_resolved(&p->directory, who->uid, gid, now))
+            known = false; /* continue, so that one lookup has all groups */
     return users_groups_resolved(d) && known;
 }
 
 /* ---- owners ---- */
-
-static bool is_own_user(uid_t uid)
-{
-    return uid == 0 || uid == geteuid();
-}
 
 int users_check_owner(struct daemon *d, uid_t uid, const char *name, struct err *e)
 {
@@ -432,10 +467,12 @@ static void note_groups(struct user_resolver *p, const struct divvyd_config *c)
         strv_add(&p->groups, c->services.group);
     for (size_t i = 0; i < c->account_count; i++)
         for (size_t k = 0; k < c->accounts[i].groups.count; k++)
-            strv_add(&p->groups, c->accounts[i].groups.words[k]);
+            strv_add(&p->access_groups, c->accounts[i].groups.words[k]);
     for (size_t i = 0; i < c->qos_count; i++)
         for (char **g = c->qos[i].groups; g && *g; g++)
-            strv_add(&p->groups, *g);
+            strv_add(&p->access_groups, *g);
+    for (char **g = p->access_groups; g && *g; g++)
+        strv_add(&p->groups, *g);
 }
 
 int users_open(struct daemon *d, struct err *e)
@@ -462,6 +499,7 @@ void users_close(struct daemon *d)
     nss_workers_close(&p->workers);
     nss_cache_done(&p->directory);
     strv_free(p->groups);
+    strv_free(p->access_groups);
     free(p->trouble);
     char *word;
     for (size_t i = 0; (word = map_next(&p->words, &i));)

@@ -3,10 +3,11 @@
  *
  * Lookups run in worker processes (nss_workers.h), and their results are cached in memory
  * (nss_cache.h) and in the database. The API holds back a request that changes something until
- * users_caller_resolved returns true: the caller and the groups in divvy.yaml are then resolved, or
- * their lookups have failed.
+ * users_caller_resolved returns true: the caller, their memberships and the groups in divvy.yaml are
+ * then resolved, or their lookups have failed.
  *
  * A caller's group IDs come from the kernel (api.h), and the user directory maps group names to IDs.
+ * For accounts and QOS, the groups that the directory lists count too, since a login may be older.
  * Services and bookings outlast their caller, so the directory is also asked whether their owner
  * still exists and still has those groups.
  */
@@ -48,6 +49,12 @@ enum membership { MEMBER_NO = 0, MEMBER_YES, MEMBER_UNKNOWN };
 
 /* MEMBER_UNKNOWN: the group's name has never been resolved. */
 enum membership users_in_group(struct daemon *d, const struct api_caller *who, const char *group);
+
+/*
+ * The same, but the directory's last answer counts too. Also MEMBER_UNKNOWN if it is down and has
+ * never said whether it lists the user there.
+ */
+enum membership users_is_member(struct daemon *d, const struct api_caller *who, const char *group);
 
 /* False if there is no such group, or it has not been resolved yet. */
 bool users_group_id(struct daemon *d, const char *group, gid_t *ret);

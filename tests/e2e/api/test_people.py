@@ -103,12 +103,55 @@ def test_unmanaged_work_from_a_session_older_than_the_group_is_charged_to_its_ac
     used = harness.until(lambda: [one for one in divvy.json("shares")["shares"] if one["user"] and one["used_card_us"]],
                          "it is charged")
     assert [(one["user"], one["account"]) for one in used] == [("anna", "guests")]
-    assert "newgrp" in charged(box, ANNA)
+    assert charged(box, ANNA) == ("anna", "guests")
+
+
+WITH_GUESTS = """\
+cards: {default: {pool: queue, mode: whole}}
+accounts:
+  lab: {groups: [lab], limits: {compute: 1, memory: 1}}
+  guests: {users: ["*"], members_only: yes}
+qos: {top: {priority: 1, groups: [lab]}}
+"""
+
+
+@pytest.mark.slow
+def test_a_login_older_than_its_group_passes_no_quota(box, directory):
+    directory.members(anna=[LAB])
+    box.divvy.configure(WITH_GUESTS)
+    divvy = box.divvy.start()
+    sleep = ("--gpus", "1", "--chdir", "/", "--output", "/dev/null", "--", "sleep", "600")
+    divvy.wait_state(divvy.submit("--qos", "top", *sleep, user=ANNA), "running")
+    second = divvy.show(divvy.submit(*sleep, user=ANNA))
+    assert (second["account"], second["reason_code"]) == ("lab", "limit")
+    assert "who have no other" in divvy.run("submit", "--account", "guests", *sleep, user=ANNA, check=False).stderr
+    assert charged(box, BERT) == ("bert", "guests")
+    directory.set("fails")
+    divvy.kill()
+    divvy.start()
+    assert [charged(box, ANNA), charged(box, BERT)] == [("anna", "lab"), ("bert", "guests")]
+
+
+@pytest.mark.slow
+def test_only_a_user_whose_groups_were_never_listed_depends_on_the_directory(box, directory):
+    directory.members(anna=[LAB], bert=[LAB])
+    box.divvy.configure(WITH_GUESTS)
+    box.divvy.start()
+    assert [charged(box, ANNA, LAB), charged(box, ZOE)] == [("anna", "lab"), ("zoe", "guests")]
+    assert charged(box, BERT, LAB) == ("bert", "lab")
+    directory.set("hangs")
+    with subprocess.Popen([str(word) for word in command(BERT, [], *JOB)], env=box.divvy.env, cwd="/",
+                          stdout=subprocess.PIPE, text=True) as old_login:
+        assert [charged(box, ANNA, LAB), charged(box, ZOE)] == [("anna", "lab"), ("zoe", "guests")]
+        assert old_login.poll() is None
+        directory.set(None)
+        job = harness.json.loads(old_login.communicate(timeout=harness.PATIENCE)[0])["id"]
+    assert box.divvy.show(job)["account"] == "lab"
 
 
 @pytest.mark.slow
 def test_people_leave_and_move(box, directory):
-    """The kernel tells who is in which group; a name that is gone is gone with the next answer."""
+    """A login's groups count; a name that is gone is gone with the next answer."""
     box.divvy.start()
     assert charged(box, ZOE) == ("zoe", "guests")
     assert charged(box, ANNA, LAB) == ("anna", "lab")

@@ -336,11 +336,32 @@ static void only_a_group_that_was_once_listed_counts_as_removed(void **state)
     assert_non_null(strstr(saved, " 100 -30 !31 !32"));
 }
 
+static enum nss_listing last_listing(uint32_t gid)
+{
+    return nss_cache_last_listing(&dir, ALICE, gid, now);
+}
+
+static void a_listing_outlasts_an_outage_and_a_new_group_is_awaited(void **state)
+{
+    (void)state;
+    assert_true(nss_cache_restore(&dir, LOOKUP_MEMBER, "1000", "5 100 +30 -31"));
+    assert_int_equal(last_listing(32), LISTING_NO_RECORD);
+    now.boot_us += 2 * CLOCK_SECOND;
+    assert_true(nss_cache_listing_is_resolved(&dir, ALICE, 30, now));
+    assert_false(nss_cache_listing_is_resolved(&dir, ALICE, 32, now));
+    assert_false(answer(LOOKUP_UNAVAILABLE, 0, NULL));
+    assert_true(nss_cache_listing_is_resolved(&dir, ALICE, 32, now));
+    assert_int_equal(last_listing(30), LISTING_YES);
+    assert_int_equal(last_listing(31), LISTING_NO);
+    assert_int_equal(last_listing(32), LISTING_UNANSWERED);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(an_answer_is_good_for_a_minute),
+        TEST(a_listing_outlasts_an_outage_and_a_new_group_is_awaited),
         TEST(a_failed_lookup_keeps_the_cached_value),
         TEST(failed_lookups_are_retried_after_recovery),
         TEST(a_refresh_is_waited_for_one_second),
