@@ -5,7 +5,8 @@
  * 2. The first job in line starts once the jobs that ran when it became first have reached their
  *    time limits. Where GPUs are scarce, it also waits for the jobs that had a reservation then, and
  *    for those that got GPUs while a limit kept it from reserving any.
- * 3. Its limits have room by the time that its explanation gives.
+ * 3. Its limits have room by the time that its explanation gives. If it then has a reservation, other
+ *    jobs may use the room until its reserved start.
  * 4. In the end, only jobs that are larger than a limit still wait.
  *
  * The oracle counts usage from its own list of jobs. It computes the line itself where the order is
@@ -47,6 +48,8 @@ struct job {
     struct placement place;
     int64_t since_us, ends_us;
     bool excused; /* its start may delay the first job */
+    bool had_reservation;
+    bool may_resume; /* it had one before the first job became first, and may keep its position */
 };
 
 static const char *const account_names[ACCOUNTS] = { "lab", "nlp", "vision", "guests" };
@@ -69,7 +72,7 @@ static struct watch {
 } first;
 
 static struct {
-    unsigned int watched, told, oversized;
+    unsigned int watched, told, oversized, lent;
 } seen;
 
 /* ---- the oracle ---- */
@@ -146,9 +149,11 @@ static bool must_give_way(const struct job *j)
 static void excuse_reservations(bool all)
 {
     struct sched_reservation r;
-    for (size_t i = 0; sched_reservation(queue, i, &r); i++)
-        if (all || is_blocked(&jobs[first.id], false))
-            jobs[r.job_id].excused = true;
+    for (size_t i = 0; sched_reservation(queue, i, &r); i++) {
+        struct job *j = &jobs[r.job_id];
+        j->excused |= all || j->may_resume || is_blocked(&jobs[first.id], false);
+        j->had_reservation |= !r.estimate_only;
+    }
 }
 
 static void watch_first(void)
@@ -161,6 +166,7 @@ static void watch_first(void)
     first = (struct watch){ .id = id, .due_us = now.boot_us, .told_us = INT64_MAX };
     for (struct job *j = jobs + 1; j <= jobs + job_count; j++) {
         j->excused = false;
+        j->may_resume = j->had_reservation;
         if (j->state == RUNS)
             first.due_us = MAX_OF(first.due_us, j->since_us + j->submitted.limit_us);
     }
@@ -179,17 +185,32 @@ static bool takes_excuse(const struct job *j)
     return false;
 }
 
+/* 0: it has no timed reservation. */
+static int64_t reserved_start_us(uint64_t id)
+{
+    struct sched_reservation r;
+    for (size_t i = 0; sched_reservation(queue, i, &r); i++)
+        if (r.job_id == id)
+            return r.when_us == INT64_MAX ? 0 : r.when_us;
+    return 0;
+}
+
 static void check_start(uint64_t id)
 {
     const struct job *j = &jobs[id];
     if (is_blocked(j, false))
         fail_msg("seed %" PRIu64 ": job %" PRIu64 " starts beyond a limit", seed, id);
-    if (!first.id || first.id == id || inv.gpu_count == AMPLE_GPUS)
+    if (!first.id || first.id == id)
+        return;
+    int64_t reserved_us = reserved_start_us(first.id);
+    if (reserved_us > now.boot_us)
+        first.told_us = reserved_us;
+    if (inv.gpu_count == AMPLE_GPUS)
         return;
     bool was_reserved = takes_excuse(j);
     if (was_reserved)
         first.told_us = INT64_MAX;
-    if (was_reserved || is_blocked(&jobs[first.id], false))
+    if (was_reserved || (!reserved_us && is_blocked(&jobs[first.id], false)))
         first.due_us = MAX_OF(first.due_us, now.boot_us + j->submitted.limit_us);
 }
 
@@ -207,6 +228,7 @@ static void check_first(void)
                  first.id);
     struct told x = why(first.id);
     seen.watched++;
+    seen.lent += reserved_start_us(first.id) != 0;
     seen.told += x.limit_frees_us != 0;
     if (x.limit_frees_us)
         first.told_us = MIN_OF(first.told_us, x.limit_frees_us);
@@ -474,7 +496,7 @@ static void limits_hold_and_the_first_job_keeps_its_place(void **state)
     }
     /* Otherwise the limits were too loose to prove anything. */
     assert_true(seen.watched > servers && seen.told > servers);
-    assert_true(seen.oversized > 0 || servers < SERVERS);
+    assert_true((seen.oversized > 0 && seen.lent > 0) || servers < SERVERS);
 }
 
 int main(void)

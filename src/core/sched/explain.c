@@ -649,10 +649,19 @@ static uint64_t first_reserved(const struct sched *s)
     return sched_reservation(s, 0, &r) ? r.job_id : 0;
 }
 
+/* True if the limits that block the job will have room before its reserved start. */
+static bool outwaits_limits(struct sched *s, const struct inventory *inv, const struct entry *e)
+{
+    size_t at = reservation_find(s, e);
+    int64_t room_us = at == SIZE_MAX ? 0 : first_job_reserved_room_us(s, inv, at);
+    return room_us && room_us < s->timed_reservations.list[at].from_us;
+}
+
 static void explain_queued(struct sched *s, const struct inventory *inv, const struct entry *e,
                            struct now now, struct sched_explanation *x)
 {
-    bool limited = explain_hard_limit(s, inv, e, now, x) || explain_soft_limit(s, inv, e, now, x);
+    bool limited = !outwaits_limits(s, inv, e) &&
+                   (explain_hard_limit(s, inv, e, now, x) || explain_soft_limit(s, inv, e, now, x));
     bool reserved = s->reservation.entry == e || reservation_find(s, e) != SIZE_MAX;
     if (!limited)
         (reserved ? explain_reserved : explain_pending)(s, inv, e, now, x);

@@ -148,6 +148,29 @@ static bool find_awaited(const struct query *q, const struct job_group *g, struc
     return true;
 }
 
+bool first_job_is_limited(struct sched *s, const struct inventory *inv, const struct entry *e)
+{
+    fit_query_refresh(s, inv, e->group->query);
+    return e->group->counter_count && (limit_counters_check_job(s, e, NULL).counter ||
+                                       soft_limit_exceeded(s, inv, e->group, NULL));
+}
+
+int64_t first_job_reserved_room_us(struct sched *s, const struct inventory *inv, size_t at)
+{
+    const struct reservation *b = &s->timed_reservations.list[at];
+    const struct job_group *g = b->entry->group;
+    const struct query q = { s, inv, inv->now };
+    AUTO(wait) struct wait w = { .then = NULL };
+    if (!first_job_is_limited(s, inv, b->entry))
+        return 0;
+    const struct limit_counter *full = limit_counters_check_job(s, b->entry, NULL).counter;
+    if (g->query->replica || soft_limit_exceeded(s, inv, g, NULL) || !keeps_places(full))
+        return INT64_MAX;
+    if (!find_awaited(&q, g, &w) || !w.last || entry_ends_us(w.last) > b->from_us)
+        return INT64_MAX;
+    return entry_ends_us(w.last);
+}
+
 /* ---- the choice ---- */
 
 static bool outranks(const struct query *q, struct entry *e, struct entry *best)
@@ -241,8 +264,27 @@ static void add_reserved(const struct sched *s, const struct limit_counter *m,
         limit_counter_add(use, untimed->group, NULL);
 }
 
+/* When the counter's first job needs its room. Another reserved job may need the same room sooner. */
+static int64_t room_needed_us(const struct query *q, const struct limit_counter *m,
+                              const struct limit_counter *use)
+{
+    const struct first_job *f = m->first;
+    const struct reservations *all = &q->s->timed_reservations;
+    struct limit_excess x;
+    int64_t start_us = INT64_MAX;
+    if (reservation_find(q->s, f->entry) == SIZE_MAX)
+        return f->room_us;
+    if (soft_limit_lacks_room(q->s, q->inv, use, f->entry->group, &x))
+        return f->room_us; /* over that limit, it would lose its reservation */
+    for (const struct reservation *b = all->list; b < all->list + all->count; b++)
+        if (limit_counters_include(b->entry->group, m))
+            start_us = MIN_OF(start_us, b->from_us);
+    return MAX_OF(start_us, f->room_us);
+}
+
+/* If `e` takes the first job's room, `ret_until_us` is the time before which it must end. */
 static bool takes_room(const struct query *q, const struct limit_counter *m, const struct entry *e,
-                       const struct placement *p, struct limit_excess *ret)
+                       const struct placement *p, struct limit_excess *ret, int64_t *ret_until_us)
 {
     const struct entry *first = m->first->entry;
     struct limit_counter before = m->first->then;
@@ -255,6 +297,7 @@ static bool takes_room(const struct query *q, const struct limit_counter *m, con
     ret->used = limit_excess_use(ret, m);
     ret->counter = m;
     ret->reserved_for = first->id;
+    *ret_until_us = room_needed_us(q, m, &after);
     return ret->requested > 0;
 }
 
@@ -284,9 +327,10 @@ int64_t first_job_allows_us(struct sched *s, const struct inventory *inv, const 
             continue;
         const struct query q = query_at(s, inv, now_us);
         const struct first_job *f = first_ahead_of(&q, m, e);
-        if (!f || !takes_room(&q, m, e, p, &x) || !is_ahead(&q, f->entry, e))
+        int64_t until_us;
+        if (!f || !takes_room(&q, m, e, p, &x, &until_us) || !is_ahead(&q, f->entry, e))
             continue;
-        int64_t us = time_before_us(f->room_us, now_us);
+        int64_t us = time_before_us(until_us, now_us);
         if (us < most_us && ret)
             *ret = x;
         most_us = MIN_OF(most_us, us);
@@ -311,7 +355,7 @@ uint64_t first_job_delayed_by_growth(struct sched *s, const struct inventory *in
             continue;
         const struct query q = query_at(s, inv, now_us);
         const struct first_job *f = first_ahead_of(&q, m, e);
-        if (!f || entry_ends_us(e) <= f->room_us)
+        if (!f || entry_ends_us(e) <= room_needed_us(&q, m, &f->then))
             continue;
         struct limit_counter before = f->then; /* it includes `e`, which is not awaited */
         add_reserved(s, m, f->entry, &before);

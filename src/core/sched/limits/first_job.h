@@ -2,7 +2,8 @@
  * first_job.h - the first job in line keeps its place under each limit. Private to core/sched.
  *
  * A later job that the same limit counts must leave room for the first job. It may use that room
- * only if its time limit ends before the running jobs could have made the room.
+ * only if its time limit ends before the first job's reserved start, or before the running jobs could
+ * have made the room. The first job keeps its reservation meanwhile (first_job_reserved_room_us).
  *
  * The first job of a limit counter is the one with the highest priority that needs more of the
  * limit than it gets from the running jobs that it waits for. So the next task of a sweep that is
@@ -47,6 +48,15 @@ bool first_job_is_spared(struct sched *s, const struct inventory *inv, const str
 uint64_t first_job_delayed_by_growth(struct sched *s, const struct inventory *inv,
                                      const struct entry *e, const struct job_group *grown,
                                      const struct placement *p, int64_t now_us);
+
+/* True if a limit, or the soft limit, keeps pending job `e` from starting now. */
+bool first_job_is_limited(struct sched *s, const struct inventory *inv, const struct entry *e);
+/*
+ * For the job of timed reservation `at`: when its limits have room at the latest. 0: they have room
+ * now. INT64_MAX: not by its reserved start, or it is over the soft limit. It then loses the
+ * reservation.
+ */
+int64_t first_job_reserved_room_us(struct sched *s, const struct inventory *inv, size_t at);
 
 /* When the limits have room for a pending job. */
 struct limit_outlook {

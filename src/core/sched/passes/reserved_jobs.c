@@ -21,14 +21,6 @@ static void transfer_untimed(struct sched *s, const struct inventory *inv, struc
         s->reservation.entry = e;
 }
 
-/* True if a limit blocks the job, which then must not have a reservation. */
-static bool is_limited(struct sched *s, const struct inventory *inv, struct entry *e)
-{
-    fit_query_refresh(s, inv, e->group->query);
-    return e->group->counter_count && (limit_counters_check_job(s, e, NULL).counter ||
-                                       soft_limit_exceeded(s, inv, e->group, NULL));
-}
-
 /* True if the job is short enough to backfill the untimed reservation. */
 static bool is_short(const struct sched *s, const struct entry *e)
 {
@@ -123,14 +115,15 @@ static enum place_verdict place_unreserved(struct sched *s, const struct invento
 
 /*
  * Returns true if the job starts as `d` describes. Otherwise it keeps its reservation, unless a
- * limit blocks it or it can never fit.
+ * limit blocks it beyond its reserved start, or it can never fit.
  */
 static bool try_reserved(struct sched *s, const struct inventory *inv, size_t at, struct now now,
                          struct sched_decision *d)
 {
     struct entry *e = s->timed_reservations.list[at].entry;
     struct fit_query *q = e->group->query;
-    if (e != s->claim && is_limited(s, inv, e)) {
+    int64_t room_us = e == s->claim ? 0 : first_job_reserved_room_us(s, inv, at);
+    if (room_us == INT64_MAX) {
         reservation_drop(s, at);
         return false;
     }
@@ -138,6 +131,8 @@ static bool try_reserved(struct sched *s, const struct inventory *inv, size_t at
     bool may_fit = verdict == PLACE_NOW;
     if (may_fit && e == s->claim)
         verdict = PLACE_LATER; /* pass_try_preemptor found that its victims fill a limit */
+    else if (may_fit && room_us)
+        verdict = PLACE_LATER; /* other jobs still use its room under a limit */
     else if (may_fit && s->timed_reservations.list[at].from_us > now.boot_us && !is_short(s, e))
         verdict = PLACE_LATER; /* earlier reservations block it */
     else if (may_fit)
@@ -200,7 +195,7 @@ static bool try_untimed_reservation(struct sched *s, const struct inventory *inv
     transfer_untimed(s, inv, now);
     struct entry *e = s->reservation.entry;
     size_t level = reservation_level(s, inv, e->limit_us, now);
-    if (is_limited(s, inv, e)) {
+    if (first_job_is_limited(s, inv, e)) {
         untimed_reservation_clear(s);
         return false;
     }

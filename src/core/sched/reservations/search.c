@@ -55,6 +55,16 @@ static bool follows_window(const struct sched *s, int64_t from_us)
 }
 
 /* Respects the earlier reservations, or with `all` every other one. */
+/* A reservation does not move to a time at which other jobs may still fill its job's limits. */
+static int64_t limits_room_us(struct sched *s, const struct inventory *inv, const struct entry *e,
+                              struct reservation_position position)
+{
+    if (!position.taken || s->timed_reservations.list[position.at].entry != e || e == s->claim)
+        return 0;
+    int64_t room_us = first_job_reserved_room_us(s, inv, position.at);
+    return room_us == INT64_MAX ? 0 : room_us;
+}
+
 static bool search(struct sched *s, const struct inventory *inv, struct entry *e,
                    struct reservation_position position, bool all, int64_t before_us,
                    struct now now, struct reservation *ret)
@@ -75,6 +85,9 @@ static bool search(struct sched *s, const struct inventory *inv, struct entry *e
     ahead.also_count = time_windows_list_ends(s, a.span.first, ends);
     ahead.also_count += node_release_times(s, more, ends + ahead.also_count);
     ahead.from_us = position.from_us;
+    int64_t room_us = limits_room_us(s, inv, e, position);
+    if (room_us && room_us >= ahead.from_us)
+        ends[ahead.also_count++] = ahead.from_us = room_us;
     ahead.before_us = before_us;
     *ret = (struct reservation){ .entry = e, .serial = position.serial };
     if (!place_earliest(inv, &q->request, &rules, now, &ahead, &ret->place, &ret->from_us))

@@ -493,6 +493,7 @@ static void who_comes_up_to_a_limit_loses_the_reservation(void **state)
     cycle();
     assert_int_equal(why(3).why, WHY_LIMIT);
     sched_set_order(queue, 2, 10);
+    pass(CLOCK_MINUTE); /* so that job 3 ends after the reserved start */
     cycle(); /* it is first now and needs no card, so it starts; alice runs her one job */
     assert_starts(1, 3);
     submit(4, "guests", CAROL, ask_gpus(4));

@@ -134,16 +134,43 @@ static void jobs_that_the_limit_does_not_count_are_not_delayed(void **state)
     assert_starts(30);
 }
 
-static void a_job_that_waits_for_gpus_keeps_its_room_and_its_reservation(void **state)
+/* Job 20 needs the whole quota, and is reserved for the end of job 30. Job 21 uses its room. */
+static void backfill_in_the_room(void)
 {
-    (void)state;
-    begin();
     submit(30, OUTSIDER, TASK_US, 6);
     submit(20, LIGHT, CLOCK_HOUR, 4);
     submit(21, LIGHT, 2 * CLOCK_HOUR, 1);
+    assert_starts(30, 21);
+}
+
+static void only_a_job_that_ends_before_the_reserved_start_uses_the_room(void **state)
+{
+    (void)state;
+    begin();
+    backfill_in_the_room();
     assert_int_equal(why(20).why, WHY_RESERVED);
+    assert_int_equal(why(20).expected_boot_us, CLOCK_DAY + CLOCK_MINUTE + TASK_US);
+    submit(22, LIGHT, TASK_US, 1);
+    assert_true(is_told(22, "#20 goes first"));
+    finish(21);
     finish(30);
-    assert_starts(30, 20);
+    assert_starts(20);
+}
+
+static void the_reservation_holds_if_the_gpus_are_free_before_the_room(void **state)
+{
+    (void)state;
+    begin();
+    backfill_in_the_room();
+    finish(30);
+    submit(31, OUTSIDER, TASK_US, 6);
+    submit(32, OUTSIDER, CLOCK_HOUR, 6);
+    submit(22, LIGHT, 3 * CLOCK_HOUR, 1);
+    assert_starts(32);
+    assert_true(is_told(20, "when #21 ends at the latest"));
+    finish(32);
+    finish(21);
+    assert_starts(20);
 }
 
 static void a_sweep_at_its_users_limit_keeps_nothing_from_the_group(void **state)
@@ -338,7 +365,8 @@ int main(void)
         TEST(only_the_first_job_is_told_a_time),
         TEST(a_job_that_ends_in_time_uses_the_room),
         TEST(jobs_that_the_limit_does_not_count_are_not_delayed),
-        TEST(a_job_that_waits_for_gpus_keeps_its_room_and_its_reservation),
+        TEST(only_a_job_that_ends_before_the_reserved_start_uses_the_room),
+        TEST(the_reservation_holds_if_the_gpus_are_free_before_the_room),
         TEST(a_sweep_at_its_users_limit_keeps_nothing_from_the_group),
         TEST(a_job_that_is_larger_than_the_limit_keeps_nothing),
         TEST(nor_does_a_job_whose_only_placement_is_larger),
