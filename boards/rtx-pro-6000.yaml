@@ -26,8 +26,39 @@ unconfirmed: [power_w.idle, reserved_mib, clock_mhz, temperature_c]
 vgpu:
   vfs: 48
   types:
+  - {id: 1518, name: NVIDIA RTX Pro 6000 Blackwell DC-2B, memory_mib: 2048, max: 32, heads: 4, resolution: 5120x2880, fps: 45}
+  - {id: 1519, name: NVIDIA RTX Pro 6000 Blackwell DC-3Q, memory_mib: 3072, max: 32, heads: 4, resolution: 7680x4320, fps: 60}
+  - {id: 1520, name: NVIDIA RTX Pro 6000 Blackwell DC-3A, memory_mib: 3072, max: 32, heads: 1, resolution: 1280x1024, fps: 60}
+  - {id: 1521, name: NVIDIA RTX Pro 6000 Blackwell DC-4Q, memory_mib: 4096, max: 24, heads: 4, resolution: 7680x4320, fps: 60}
+  - {id: 1522, name: NVIDIA RTX Pro 6000 Blackwell DC-4A, memory_mib: 4096, max: 24, heads: 1, resolution: 1280x1024, fps: 60}
+  - {id: 1523, name: NVIDIA RTX Pro 6000 Blackwell DC-6Q, memory_mib: 6144, max: 16, heads: 4, resolution: 7680x4320, fps: 60}
+  - {id: 1524, name: NVIDIA RTX Pro 6000 Blackwell DC-6A, memory_mib: 6144, max: 16, heads: 1, resolution: 1280x1024, fps: 60}
+  - {id: 1525, name: NVIDIA RTX Pro 6000 Blackwell DC-8Q, memory_mib: 8192, max: 12, heads: 4, resolution: 7680x4320, fps: 60}
+  - {id: 1526, name: NVIDIA RTX Pro 6000 Blackwell DC-8A, memory_mib: 8192, max: 12, heads: 1, resolution: 1280x1024, fps: 60}
+  - {id: 1527, name: NVIDIA RTX Pro 6000 Blackwell DC-8C, memory_mib: 8192, max: 12, heads: 1, resolution: 3840x2400, fps: 60}
+  - {id: 1528, name: NVIDIA RTX Pro 6000 Blackwell DC-12Q, memory_mib: 12288, max: 8, heads: 4, resolution: 7680x4320, fps: 60}
+  - {id: 1529, name: NVIDIA RTX Pro 6000 Blackwell DC-12A, memory_mib: 12288, max: 8, heads: 1, resolution: 1280x1024, fps: 60}
+  - {id: 1530, name: NVIDIA RTX Pro 6000 Blackwell DC-12C, memory_mib: 12288, max: 8, heads: 1, resolution: 3840x2400, fps: 60}
+  - {id: 1531, name: NVIDIA RTX Pro 6000 Blackwell DC-16Q, memory_mib: 16384, max: 6, heads: 4, resolution: 7680x4320, fps: 60}
+  - {id: 1532, name: NVIDIA RTX Pro 6000 Blackwell DC-16A, memory_mib: 16384, max: 6, heads: 1, resolution: 1280x1024, fps: 60}
+  - {id: 1533, name: NVIDIA RTX Pro 6000 Blackwell DC-16C, memory_mib: 16384, max: 6, heads: 1, resolution: 3840x2400, fps: 60}
+  - {id: 1534, name: NVIDIA RTX Pro 6000 Blackwell DC-24Q, memory_mib: 24576, max: 4, heads: 4, resolution: 7680x4320, fps: 60}
+  - {id: 1535, name: NVIDIA RTX Pro 6000 Blackwell DC-24A, memory_mib: 24576, max: 4, heads: 1, resolution: 1280x1024, fps: 60}
+  - {id: 1536, name: NVIDIA RTX Pro 6000 Blackwell DC-24C, memory_mib: 24576, max: 4, heads: 1, resolution: 3840x2400, fps: 60}
+  - {id: 1537, name: NVIDIA RTX Pro 6000 Blackwell DC-32Q, memory_mib: 32768, max: 3, heads: 4, resolution: 7680x4320, fps: 60}
+  - {id: 1538, name: NVIDIA RTX Pro 6000 Blackwell DC-32A, memory_mib: 32768, max: 3, heads: 1, resolution: 1280x1024, fps: 60}
+  - {id: 1539, name: NVIDIA RTX Pro 6000 Blackwell DC-32C, memory_mib: 32768, max: 3, heads: 1, resolution: 3840x2400, fps: 60}
+  - {id: 1540, name: NVIDIA RTX Pro 6000 Blackwell DC-48Q, memory_mib: 49152, max: 2, heads: 4, resolution: 7680x4320, fps: 60}
+  - {id: 1541, name: NVIDIA RTX Pro 6000 Blackwell DC-48A, memory_mib: 49152, max: 2, heads: 1, resolution: 1280x1024, fps: 60}
+  - {id: 1542, name: NVIDIA RTX Pro 6000 Blackwell DC-48C, memory_mib: 49152, max: 2, heads: 1, resolution: 3840x2400, fps: 60}
+  - {id: 1543, name: NVIDIA RTX Pro 6000 Blackwell DC-96Q, memory_mib: 98304, max: 1, heads: 4, resolution: 7680x4320, fps: 60}
+  - {id: 1544, name: NVIDIA RTX Pro 6000 Blackwell DC-96A, memory_mib: 98304, max: 1, heads: 1, resolution: 1280x1024, fps: 60}
+  - {id: 1545, name: NVIDIA RTX Pro 6000 Blackwell DC-96C, memory_mib: 98304, max: 1, heads: 1, resolution: 3840x2400, fps: 60}
   - {id: 1546, name: NVIDIA RTX Pro 6000 Blackwell DC-1-2Q, memory_mib: 2048, max: 48, heads: 4, resolution: 7680x4320, fps: 60, profile: 1g.24gb+gfx}
+  - {id: 1547, name: NVIDIA RTX Pro 6000 Blackwell DC-1-2A, memory_mib: 2048, max: 48, heads: 1, resolution: 1280x1024, fps: 60, profile: 1g.24gb+gfx}
+  - {id: 1548, name: NVIDIA RTX Pro 6000 Blackwell DC-1-2B, memory_mib: 2048, max: 48, heads: 4, resolution: 5120x2880, fps: 45, profile: 1g.24gb+gfx}
   - {id: 1549, name: NVIDIA RTX Pro 6000 Blackwell DC-1-3Q, memory_mib: 3072, max: 32, heads: 4, resolution: 7680x4320, fps: 60, profile: 1g.24gb+gfx}
+  - {id: 1550, name: NVIDIA RTX Pro 6000 Blackwell DC-1-3A, memory_mib: 3072, max: 32, heads: 1, resolution: 1280x1024, fps: 60, profile: 1g.24gb+gfx}
   - {id: 1551, name: NVIDIA RTX Pro 6000 Blackwell DC-1-4Q, memory_mib: 4096, max: 24, heads: 4, resolution: 7680x4320, fps: 60, profile: 1g.24gb+gfx}
   - {id: 1553, name: NVIDIA RTX Pro 6000 Blackwell DC-1-6Q, memory_mib: 6144, max: 16, heads: 4, resolution: 7680x4320, fps: 60, profile: 1g.24gb+gfx}
   - {id: 1555, name: NVIDIA RTX Pro 6000 Blackwell DC-1-8Q, memory_mib: 8192, max: 12, heads: 4, resolution: 7680x4320, fps: 60, profile: 1g.24gb+gfx}

@@ -234,7 +234,7 @@ int mig_ci_destroy(struct sim_state *st, uint32_t gpu, uint32_t gi, uint32_t ci,
     struct sim_gpu *c = &st->gpus[gpu];
     if (gi >= SIM_GI_MAX || ci >= SIM_CI_MAX || !c->gi[gi].used || !c->gi[gi].ci[ci].used)
         return -ENOENT;
-    if (busy || c->faults & SIM_FAULT_SLICES_IN_USE)
+    if (busy || sim_vgpu_runs_on_instance(st, gpu, gi) || c->faults & SIM_FAULT_SLICES_IN_USE)
         return -EBUSY;
     if (c->faults & SIM_FAULT_DESTROY_LIES)
         return 0;

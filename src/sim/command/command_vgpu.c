@@ -107,6 +107,9 @@ static int start_vm(struct machine_edit *edit, const struct call *c, struct err 
     if (edit->state->host.no_iommu && v->vf != SIM_NO_VF)
         return err_set(e, -ENODEV,
                        "a VM cannot use a virtual function while the IOMMU is disabled");
+    if (sim_vgpu_lacks_compute_instance(edit->state, v, type_of(edit->machine, edit->state, v)))
+        return err_set(e, -ENODEV, "the vGPU shares GPU instance %u, which has no compute instance",
+                       v->gi);
     if (strlen(name) >= sizeof v->vm.name || name[strspn(name, NAME_CHARACTERS)])
         return err_set(e, -EINVAL, "a VM's name has at most %zu letters, digits, '_', '.' and '-'",
                        sizeof v->vm.name - 1);

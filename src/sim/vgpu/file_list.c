@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <stdarg.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/cleanup.h"
 #include "base/file.h"
@@ -95,9 +96,11 @@ static int put(const struct listed_file *f, const struct listed_file *old,
         return rc;
     if (f->control.kind != CONTROL_NONE)
         return control_files_put(controls, f->path, f->content, &f->control, e);
-    if (f->kind != LISTED_LINK)
+    if (f->kind == LISTED_FILE || f->kind == LISTED_WORDS)
         return put_file(f, old, e);
-    if (symlink(f->content, NEW_FILE) < 0 || rename(NEW_FILE, f->path) < 0)
+    rc = f->kind == LISTED_LINK ? symlink(f->content, NEW_FILE)
+                                : mknod(NEW_FILE, S_IFSOCK | 0644, 0);
+    if (rc < 0 || rename(NEW_FILE, f->path) < 0)
         return err_sys(e, "cannot create %s", f->path);
     return 0;
 }

@@ -11,7 +11,8 @@
 
 enum listed_kind {
     LISTED_FILE,
-    LISTED_WORDS, /* a file that has a NUL for each newline of the content */
+    LISTED_WORDS,      /* a file that has a NUL for each newline of the content */
+    LISTED_UNREADABLE, /* opening it fails with ENXIO; it has no content */
     LISTED_LINK,
     LISTED_DIRECTORY,
 };

@@ -54,7 +54,10 @@ static void add_optional_number(struct file_list *l, const char *dir, const char
 static void add_location(struct file_list *l, const char *dir, const struct sim_vgpu *v)
 {
     add_optional_number(l, dir, "nvidia/placement_id", v ? v->placement : SIM_NO_INSTANCE);
-    add_optional_number(l, dir, "nvidia/gpu_instance_id", v ? v->gi : SIM_NO_INSTANCE);
+    if (v)
+        add_optional_number(l, dir, "nvidia/gpu_instance_id", v->gi);
+    else
+        file_list_add(l, dir, "nvidia/gpu_instance_id", "%s", "")->kind = LISTED_UNREADABLE;
 }
 
 static void add_vendor_vfio(const struct gpu_tree *t, const char *dir, uint32_t vf)

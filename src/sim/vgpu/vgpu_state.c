@@ -82,6 +82,25 @@ const struct sim_vgpu *sim_vgpu_on_instance(const struct sim_state *st, uint32_t
     return NULL;
 }
 
+bool sim_vgpu_runs_on_instance(const struct sim_state *st, uint32_t gpu, uint32_t gi)
+{
+    for (const struct sim_vgpu *v = NULL; (v = next(st, gpu, v));)
+        if (v->gi == gi && v->vm.name[0])
+            return true;
+    return false;
+}
+
+bool sim_vgpu_lacks_compute_instance(const struct sim_state *st, const struct sim_vgpu *v,
+                                     const struct sim_vgpu_type *t)
+{
+    if (!t->mig_backed || t->per_instance == 1)
+        return false;
+    for (uint32_t ci = 0; ci < SIM_CI_MAX; ci++)
+        if (st->gpus[v->gpu].gi[v->gi].ci[ci].used)
+            return false;
+    return true;
+}
+
 const struct sim_vgpu *sim_vgpu_with_id(const struct sim_state *st, uint32_t id)
 {
     for (uint32_t i = 0; id && i < SIM_VGPUS_MAX; i++)

@@ -6,7 +6,8 @@
  * A vGPU has a parent: a virtual function (VF), which carries at most one, or the GPU itself if it
  * has no SR-IOV. With MIG disabled, the time-sliced types can be created. They must have equal
  * sizes, unless heterogeneous mode gives each size fixed placements. With MIG enabled, a MIG-backed
- * type takes the lowest GPU instance of its profile that has room.
+ * type takes the lowest GPU instance of its profile that has room. The vGPUs of one instance have
+ * one size, and their VMs start only if the instance has a compute instance.
  */
 #ifndef DIVVY_SIM_VGPU_VGPU_STATE_H
 #define DIVVY_SIM_VGPU_VGPU_STATE_H
@@ -85,6 +86,11 @@ uint32_t sim_vgpu_running(const struct sim_state *st, uint32_t gpu);
 const struct sim_vgpu *sim_vgpu_on_vf(const struct sim_state *st, uint32_t gpu, uint32_t vf);
 const struct sim_vgpu *sim_vgpu_on_instance(const struct sim_state *st, uint32_t gpu, uint32_t gi);
 const struct sim_vgpu *sim_vgpu_with_id(const struct sim_state *st, uint32_t id);
+/* Does a VM run on one of the vGPUs of this GPU instance? */
+bool sim_vgpu_runs_on_instance(const struct sim_state *st, uint32_t gpu, uint32_t gi);
+/* True if the vGPU, of type `t`, shares a GPU instance in which the host has created none. */
+bool sim_vgpu_lacks_compute_instance(const struct sim_state *st, const struct sim_vgpu *v,
+                                     const struct sim_vgpu_type *t);
 
 /* Those of the type's placements in heterogeneous mode that overlap no vGPU. */
 uint64_t sim_vgpu_free_placements(const struct sim_state *st, const struct sim_gpu_model *b,

@@ -1,4 +1,5 @@
 """The simulated vGPU manager: both sysfs interfaces, sriov-manage, VMs, and its rules."""
+import errno
 import json
 import sys
 import uuid
@@ -9,6 +10,7 @@ import harness
 
 GPU0 = "0000:07:00.0"
 A2_4Q, A2_8Q, A2_4A, L40S_8Q, L40S_24Q, A100_10C, A100_3_20C = 746, 747, 751, 1152, 1155, 460, 465
+DC_1_3Q, DC_1_3A = 1549, 1550
 
 NVML_CLIENT = """
 import ctypes, json, subprocess, sys
@@ -123,6 +125,18 @@ def test_a_mig_backed_type_takes_a_gpu_instance(box):
     assert host.creatable(0) == ["A100X-3-20C"] and not host.set_type(0, A100_10C)
     assert host.set_type(0, A100_3_20C) and not host.set_type(1, A100_3_20C)
     assert (host.vf(0) / "nvidia/gpu_instance_id").read_text() == "2\n" and nvml(host, "destroy_instance(2)") == IN_USE
+
+
+def test_vgpus_of_one_size_share_a_gpu_instance_that_needs_a_compute_instance(box):
+    host = SysfsHost(box.machine, "rtx-pro-6000", "--driver", "580.105.06", "--vgpu", "vfio")
+    assert nvml(host, "mig(1)") == 0
+    assert nvml(host.enable_vfs(), "mig(0), mig(1), create_instance(47)") == [IN_USE, 0, 0]
+    with pytest.raises(OSError) as unused:
+        (host.vf(0) / "nvidia/gpu_instance_id").read_text()
+    assert unused.value.errno == errno.ENXIO
+    assert host.set_type(0, DC_1_3Q) and host.creatable(1) == ["DC-1-3Q", "DC-1-3A"]
+    assert [host.set_type(vf, DC_1_3A) for vf in range(1, 9)] == [True] * 7 + [False]
+    assert "no compute instance" in box.machine.sim("vm", "start", "desk", host.vf(0).name, check=False).stderr
 
 
 def test_sriov_manage_needs_an_unused_gpu_and_a_reboot_undoes_everything(box):
