@@ -31,7 +31,7 @@ time.sleep(600 if "1000" in sys.argv else 1)
 SETTINGS = {"docs/user/shared-gpus.md": "gpus: {default: {pool: queue, mode: shared}}\nsharing: {shim: on}\n",
             "docs/user/bookings.md": "gpus: {default: {pool: queue, mode: auto}}\naccounts: {course: {users: ['*']}}\n"}
 # Arguments of `divvy-sim up` for the pages about other hardware.
-MACHINES = {"docs/admin/vgpu.md": ("l40s", "--vgpu", "mdev")}
+MACHINES = {"docs/admin/vgpu.md": ("l40s", "rtx-pro-6000", "--driver", "580.105.06", "--vgpu", "vfio")}
 # Blocks that contain one of these strings are not run.
 BLOCKS = {
     "advice.yaml": "needs two weeks of records; test_partitioning_page.py runs these blocks",

@@ -22,6 +22,17 @@ def type_counts(state):
     return dict(collections.Counter(name for name, _, _ in state["vgpus"]))
 
 
+def instances(machine, gpu=0):
+    """The driver's GPU instances, sorted: (profile, number of compute instances, {vGPU type: count})."""
+    card = machine.status()["cards"][gpu]
+
+    def types(gi):
+        return collections.Counter(sorted(v["type"].split()[-1] for v in card["vgpu"]["vgpus"]
+                                          if v["gpu_instance"] == gi["id"]))
+    return sorted(((gi["profile"], len(gi["compute_instances"]), dict(types(gi))) for gi in card["gpu_instances"]),
+                  key=repr)
+
+
 class VgpuHost:
     def __init__(self, box, gpus="a2", interface="vfio", config=CONFIG):
         self.machine = box.machine.up(*gpus.split(), "--vgpu", interface)

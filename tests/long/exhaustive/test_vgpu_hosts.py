@@ -10,7 +10,7 @@ import pytest
 
 import harness
 from kill_world import World
-from vgpu_host import CONFIG, INTERFACES, VgpuHost, driver_state, request, type_counts
+from vgpu_host import CONFIG, INTERFACES, VgpuHost, driver_state, instances, request, type_counts
 
 RESTORE = {"action": "restore"}
 
@@ -47,25 +47,25 @@ def test_mig_backed_vgpus_get_their_gpu_instances(box, interface):
     box.divvy.daemon_env, _ = box.counting_reset()
     host = VgpuHost(box, "a100-40gb", interface)
 
-    def instances():
+    def profiles():
         return sorted(gi["profile"] for gi in host.machine.status()["cards"][0]["gpu_instances"])
     host.create("A100X-10C")
     assert "either time-sliced or MIG-backed" in host.refusal(request("create", "A100X-1-5C"))
     large, _, small = host.apply("A100X-1-5C", "A100X-2-10C", "A100X-3-20C")
-    assert instances() == ["1g.5gb", "2g.10gb", "3g.20gb"]
+    assert profiles() == ["1g.5gb", "2g.10gb", "3g.20gb"]
     assert "gpu0 is full" in host.refusal(request("create", "A100X-2-10C"))
     host.machine.sim("vm", "start", "trainer", large)
     host.apply("A100X-3-20C", "A100X-1-5C:3")
-    assert instances() == ["1g.5gb"] * 3 + ["3g.20gb"]
+    assert profiles() == ["1g.5gb"] * 3 + ["3g.20gb"]
     assert {v["id"]: v["vm_name"] for v in host.listed()["vgpus"]}.items() >= {large: "trainer", small: None}.items()
     host.change({"action": "remove", "ids": [small]})
-    assert instances() == ["1g.5gb"] * 2 + ["3g.20gb"]
+    assert profiles() == ["1g.5gb"] * 2 + ["3g.20gb"]
     assert "pool vgpu" in host.divvy.run("slice", "create", "gpu0", "1g.5gb", check=False).stderr
 
     before = host.state()
     host.reboot()
     restored(host)
-    assert host.state() == before and instances() == ["1g.5gb"] * 2 + ["3g.20gb"]
+    assert host.state() == before and profiles() == ["1g.5gb"] * 2 + ["3g.20gb"]
     host.apply("A100X-20C:2")
     assert type_counts(host.state()) == {"A100X-20C": 2} and not host.listed()["mig"]
 
@@ -264,13 +264,17 @@ EQUAL = request("apply", "A2-4Q:2", heterogeneous=False, scheduler="fixed-share"
 MIXED = request("apply", "A2-4Q", "A2-8Q", heterogeneous=True, scheduler="equal-share")
 
 
-@pytest.fixture(params=INTERFACES)
-def world(request):
+def killable(gpus):
     if b"DIVVY_KILL" not in (harness.PROGRAMS / "divvyd").read_bytes():
         pytest.skip("this build has no kill points (meson: -Dkillpoints=true)")
-    with World(f"a2 --vgpu {request.param}", CONFIG) as w:
+    with World(gpus, CONFIG) as w:
         w.start()
         yield w
+
+
+@pytest.fixture(params=INTERFACES)
+def world(request):
+    yield from killable(f"a2 --vgpu {request.param}")
 
 
 def ask(w, body, path="/v1/vgpus"):
@@ -350,3 +354,83 @@ def test_a_mig_backed_gpu_refuses_a_scheduler_policy(box):
     host = VgpuHost(box, "a100-40gb")
     host.create("A100X-1-5C")
     assert "A100X-1-5C is MIG-backed" in host.refusal(request("create", scheduler="equal-share"))
+
+
+# ---- vGPUs that share a GPU instance ----
+
+SHARING_GPU = "rtx-pro-6000 --driver 580.105.06"
+SMALL, MEDIUM = "1g.24gb+gfx", "2g.48gb+gfx"
+# Each change between these fills or thins out the instance of a running VM, destroys another, and creates one.
+DESKS = request("apply", "DC-1-12Q:2", "DC-1-3Q", "DC-1-3A"), [(SMALL, 1, {"DC-1-12Q": 2}),
+                                                               (SMALL, 1, {"DC-1-3A": 1, "DC-1-3Q": 1})]
+STATIONS = request("apply", "DC-1-12Q", "DC-2-16Q:3"), [(SMALL, 1, {"DC-1-12Q": 1}), (MEDIUM, 1, {"DC-2-16Q": 3})]
+
+
+@pytest.fixture
+def sharing():
+    yield from killable(f"{SHARING_GPU} --vgpu vfio")
+
+
+def start_vm(w):
+    """Gives its vGPU as the driver shows it."""
+    (vgpu,) = ask(w, request("create", "DC-1-12Q"))["vgpus"]
+    w.box.machine.sim("vm", "start", "desk", vgpu["id"])
+    return w.box.machine.status()["cards"][0]["vgpu"]["vgpus"][0]
+
+
+@pytest.mark.parametrize("point", STEP_POINTS)
+def test_killed_at_every_step_of_a_change_of_shared_instances(sharing, point):
+    w, machine = sharing, sharing.box.machine
+    running = start_vm(w)
+    assert ask(w, DESKS[0])["outcome"] == "done"
+    changes = [(step, change) for step in range(1, 11) for change in (STATIONS, DESKS)]
+    for number, (step, (body, expected)) in enumerate(changes):
+        before = machine.status()["cards"][0]["vgpu"]
+        assert len(ask(w, body, "/v1/vgpus/plan")["steps"]) == 10
+        w.arm(point, step)
+        ask(w, body)
+        assert w.insist(lambda: ask(w, RESTORE))["outcome"] == "unchanged"
+        assert w.killed()[number:] == [point]
+        after = machine.status()["cards"][0]["vgpu"]
+        assert instances(machine) == expected and running in after["vgpus"], step
+        assert (after["created"], after["removed"]) == (before["created"] + 3, before["removed"] + 3), step
+        assert [v["persistent"] for v in w.ask("GET", "/v1/vgpus")[1]["gpus"][0]["vgpus"]] == [True] * 4
+
+
+def test_killed_at_every_step_of_a_restore_of_shared_instances(sharing):
+    w, machine = sharing, sharing.box.machine
+    assert len(ask(w, DESKS[0])["steps"]) == 10
+    before = driver_state(machine)
+    for number, (point, step) in enumerate((point, step) for step in range(1, 11) for point in STEP_POINTS[1:3]):
+        w.divvy.stop()
+        machine.sim("reboot")
+        w.arm(point, step)
+        w.launch()
+        w.until(lambda: w.killed()[number:] == [point], f"{point}:{step} is reached")
+        assert w.insist(lambda: ask(w, RESTORE))["outcome"] in ("done", "unchanged")
+        assert (driver_state(machine), instances(machine)) == (before, DESKS[1]), (point, step)
+
+
+def test_a_reboot_at_every_step_of_a_change_of_shared_instances(sharing):
+    w, machine = sharing, sharing.box.machine
+    assert ask(w, DESKS[0])["outcome"] == "done"
+    before = driver_state(machine)
+    for step in range(1, 11):
+        w.arm("STEP_SEND", step)
+        assert ask(w, STATIONS[0]) is None
+        w.divvy.daemon.wait()
+        machine.sim("reboot")
+        assert w.insist(lambda: ask(w, RESTORE))["outcome"] in ("done", "unchanged")
+        assert (driver_state(machine), instances(machine)) == (before, DESKS[1]), step
+
+
+@pytest.mark.parametrize("interface", INTERFACES)
+def test_a_failed_creation_puts_shared_instances_back(box, interface):
+    host = VgpuHost(box, SHARING_GPU, interface)
+    running, *_ = host.change(DESKS[0])
+    host.machine.sim("vm", "start", "desk", running)
+    before = host.state()
+    for creation in range(1, 6):  # of the GPU instance, its compute instance and three vGPUs
+        host.machine.sim("fault", "gpu0", f"create-fails:{creation}")
+        assert host.post(STATIONS[0])["reason"].endswith("everything is as it was before"), creation
+        assert (host.state(), instances(host.machine)) == (before, DESKS[1]), creation

@@ -1,6 +1,7 @@
 vgpu_plan = static_library('vgpu_plan',
   'vgpu_fit.c',
   'vgpu_goal.c',
+  'vgpu_instances.c',
   'vgpu_plan.c',
   dependencies: jansson_dep,
   kwargs: module)

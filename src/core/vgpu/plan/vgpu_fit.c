@@ -79,6 +79,9 @@ static int check_counts(const struct gpu *c, const struct vgpu_host *goal, struc
     if (c->vgpu->vfs_total && goal->count > c->vgpu->vfs_total)
         return err_set(e, -ENOSPC, "gpu%u is full: it has %u virtual functions, one for each vGPU",
                        c->ordinal, c->vgpu->vfs_total);
+    if (goal->count > VGPU_PER_GPU_MAX)
+        return err_set(e, -ENOSPC, "gpu%u is full: Divvy manages at most %u vGPUs on a GPU",
+                       c->ordinal, VGPU_PER_GPU_MAX);
     return 0;
 }
 

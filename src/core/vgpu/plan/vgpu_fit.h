@@ -3,7 +3,7 @@
  *
  * Time-sliced vGPUs must have one size, unless heterogeneous mode is on. Each then takes one of its
  * type's placements: the driver picks the lowest free one, so the largest are created first.
- * MIG-backed vGPUs need a GPU instance each, which the layout planner places.
+ * MIG-backed vGPUs need GPU instances (vgpu_instances.h), which the layout planner places.
  */
 #ifndef DIVVY_CORE_VGPU_PLAN_VGPU_FIT_H
 #define DIVVY_CORE_VGPU_PLAN_VGPU_FIT_H

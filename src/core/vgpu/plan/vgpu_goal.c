@@ -126,28 +126,10 @@ static int check_target(const struct gpu *c, const struct vgpu_target *t, unsign
     return 0;
 }
 
-static int refuse_sharing(const struct gpu *c, const struct vgpu_type *type, struct err *e)
-{
-    const struct vgpu_type *own = NULL;
-    for (size_t i = 0; i < c->vgpu->type_count; i++) {
-        const struct vgpu_type *t = &c->vgpu->types[i];
-        if (t->profile_id == type->profile_id && vgpu_count_per_instance(c, t) == 1 &&
-            (!own || text_same(t->class_name, type->class_name)))
-            own = t;
-    }
-    auto_free char *hint = own ? text_fmt("use %s, or ", own->name) : text_dup("");
-    return err_set(e, -EINVAL,
-                   "Divvy does not support creating %s, because %u of them share one GPU instance; "
-                   "%screate them with another tool",
-                   type->name, vgpu_count_per_instance(c, type), hint);
-}
-
 static int add_vgpu(struct vgpu_host *goal, const struct gpu *c, const struct vgpu_entry *entry,
                     struct err *e)
 {
     const struct vgpu_type *type = vgpu_host_type(c->vgpu, entry->type);
-    if (vgpu_count_per_instance(c, type) > 1)
-        return refuse_sharing(c, type, e);
     if (goal->count >= VGPU_PER_GPU_MAX)
         return err_set(e, -ENOSPC, "gpu%u is full: it holds at most %u vGPUs of type %s",
                        c->ordinal, type->max, type->name);
@@ -219,8 +201,7 @@ static int keep_or_add(struct vgpu_host *goal, struct vgpu_host *old, const stru
         return add_vgpu(goal, c, entry, e);
     struct vgpu *v = vgpu_host_add(goal);
     *v = *match;
-    v->persistent =
-        v->persistent || vgpu_count_per_instance(c, vgpu_host_type(c->vgpu, v->type)) == 1;
+    v->persistent = true;
     vgpu_host_remove(old, match);
     return 0;
 }

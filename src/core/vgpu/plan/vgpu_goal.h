@@ -18,10 +18,7 @@
 /* The vGPU of `h` that has the type, the VF and, if both have one, the UUID of `v`. Or NULL. */
 struct vgpu *vgpu_find_same(const struct vgpu_host *h, const struct vgpu *v);
 
-/*
- * How many vGPUs of the type the driver puts into one GPU instance; 1 unless it is MIG-backed, and
- * for NULL. If it is more, existing ones are kept and can be removed, but no goal gets a new one.
- */
+/* How many vGPUs of the type one GPU instance holds; 1 unless it is MIG-backed, and for NULL. */
 uint32_t vgpu_count_per_instance(const struct gpu *c, const struct vgpu_type *type);
 
 /* The existing vGPUs, with the saved settings if there are none. `saved` may be NULL. */
@@ -47,8 +44,7 @@ int vgpu_goal_add(struct vgpu_host *goal, const struct gpu *c, const struct vgpu
                   unsigned *ret_line, struct err *e);
 /*
  * The same, but the target's vGPUs replace the goal's. Those of the right type stay and become
- * persistent, unless they share a GPU instance: first the ones named by UUID, then those with a
- * running VM, then persistent ones.
+ * persistent: first the ones named by UUID, then those with a running VM, then persistent ones.
  */
 int vgpu_goal_replace(struct vgpu_host *goal, const struct gpu *c, const struct vgpu_target *t,
                       unsigned *ret_line, struct err *e);

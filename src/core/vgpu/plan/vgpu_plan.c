@@ -4,7 +4,9 @@
 
 #include "core/gpu/predict_step.h"
 #include "core/plan/layout.h"
+#include "core/plan/layout_instances.h"
 #include "core/vgpu/plan/vgpu_fit.h"
+#include "core/vgpu/plan/vgpu_instances.h"
 
 /* One attempt to reach a goal. */
 struct planning {
@@ -12,7 +14,10 @@ struct planning {
     struct gpu gpu; /* as it is after the steps so far */
     struct vgpu_host *goal;
     struct plan steps;
-    bool mig;         /* the goal's vGPUs are MIG-backed */
+    struct plan later; /* the creation of instances, each of which waits for its first vGPU */
+    bool opens[VGPU_PER_GPU_MAX]; /* parallel to the goal's vGPUs: it is the first of an instance */
+    bool mig;                     /* the goal's vGPUs are MIG-backed */
+    bool shared;      /* an existing or a new vGPU is of a type that shares its instance */
     bool new_setting; /* the GPU must be emptied */
     bool move;        /* recreate the idle vGPUs that stay */
 };
@@ -22,6 +27,7 @@ static void planning_done(struct planning *p)
     gpu_done(&p->gpu);
     vgpu_host_free(p->goal);
     plan_done(&p->steps);
+    plan_done(&p->later);
 }
 
 static void add_step(struct planning *p, const struct mig_step *s)
@@ -53,17 +59,128 @@ static void create_or_remove(struct planning *p, enum vgpu_operation operation,
     add_vgpu_step(p, &s);
 }
 
-/* ---- removal ---- */
+/* ---- GPU instances ---- */
 
-static bool shares_instance(const struct planning *p, const struct vgpu *v)
+static void add_piece(struct layout_rule *rule, const struct vgpu_instance *instance)
 {
-    return vgpu_count_per_instance(p->before, vgpu_host_type(p->before->vgpu, v->type)) > 1;
+    struct layout_slice *piece = layout_add_slice(rule);
+    memcpy(piece->profile, instance->profile->name, sizeof piece->profile);
+    piece->count = 1;
+    piece->start = instance->start;
+    piece->ci_start = LAYOUT_ANYWHERE;
 }
+
+static int refuse_instances(const struct planning *p, const struct vgpu_instances *all,
+                            struct err *e)
+{
+    const struct gpu_model *model = &p->gpu.gpu_model;
+    uint32_t counts[GPU_MODEL_PROFILES_MAX] = { 0 };
+    AUTO(text) struct text needed = TEXT_INIT;
+    for (size_t i = 0; i < all->count; i++)
+        counts[all->list[i].profile - model->profiles]++;
+    wanted_instances_format(&needed, model, counts);
+    return err_set(e, -ENOSPC,
+                   "gpu%u is full: the GPU instances of these vGPUs do not fit %s; in all, they "
+                   "need %s%s",
+                   p->gpu.ordinal, p->gpu.vgpu->count ? "beside the existing ones" : "together",
+                   needed.buf, p->shared ? ", and an instance holds vGPUs of only one size" : "");
+}
+
+/* Is this step part of the creation or destruction (`kind`) of a whole GPU instance? */
+static bool is_part_of(const struct plan *all, const struct mig_step *s, enum mig_step_kind kind)
+{
+    enum mig_step_kind inner = kind == STEP_GI_CREATE ? STEP_CI_CREATE : STEP_CI_DESTROY;
+    for (size_t i = 0; s->kind == inner && i < all->count; i++)
+        if (all->steps[i].kind == kind && all->steps[i].start == s->start)
+            return true;
+    return s->kind == kind;
+}
+
+/*
+ * Destroys every other instance, and leaves the creation of the missing ones for later. An instance
+ * that stays keeps its compute instances, which a guest may be using.
+ */
+static int set_instances(struct planning *p, const struct vgpu_instances *all, struct err *e)
+{
+    AUTO(layout) struct layout layout = LAYOUT_INIT;
+    AUTO(layout_change) struct layout_change change = LAYOUT_CHANGE_INIT;
+    struct layout_rule *rule = layout_add_rule(&layout);
+    rule->has_mode = rule->has_slices = true;
+    rule->mode = MODE_SLICES;
+    for (size_t i = 0; i < all->count; i++)
+        add_piece(rule, &all->list[i]);
+    auto_free struct inventory_allocation *idle = mem_new(p->gpu.slice_count * sizeof *idle);
+    layout_plan(&(struct inventory_gpu){ .gpu = p->gpu, .slices = idle }, rule, &change);
+    if (change.verdict == LAYOUT_IMPOSSIBLE)
+        return refuse_instances(p, all, e);
+    if (change.verdict > LAYOUT_TO_DO)
+        return err_set(e, -EINVAL, "the GPU instances of gpu%u cannot be changed (%s)",
+                       p->gpu.ordinal, layout_verdict_name(change.verdict));
+    for (size_t i = 0; i < change.steps.count; i++) {
+        const struct mig_step *s = &change.steps.steps[i];
+        if (is_part_of(&change.steps, s, STEP_GI_DESTROY))
+            add_step(p, s);
+        else if (is_part_of(&change.steps, s, STEP_GI_CREATE))
+            plan_add_step(&p->later, s);
+    }
+    return 0;
+}
+
+static int destroy_empty_instances(struct planning *p, struct err *e)
+{
+    struct vgpu_instances all;
+    if (!p->gpu.slice_count)
+        return 0;
+    int code = vgpu_instances_occupied(&p->gpu, &all, e);
+    return code < 0 ? code : set_instances(p, &all, e);
+}
+
+/* Without sharing, an empty instance of the right profile is used again. */
+static int plan_instances(struct planning *p, struct err *e)
+{
+    struct vgpu_instances all;
+    int code = p->shared ? destroy_empty_instances(p, e) : 0;
+    if (code == 0)
+        code = vgpu_instances_occupied(&p->gpu, &all, e);
+    for (size_t i = 0; code >= 0 && i < p->goal->count; i++) {
+        if (vgpu_find_same(p->gpu.vgpu, &p->goal->vgpus[i]))
+            continue;
+        code = vgpu_instances_add(&all, &p->gpu, &p->goal->vgpus[i], e);
+        p->opens[i] = code > 0;
+    }
+    return code < 0 ? code : set_instances(p, &all, e);
+}
+
+static bool has_instance_at(const struct gpu *c, uint32_t start)
+{
+    for (size_t i = 0; i < c->slice_count; i++)
+        if (c->slices[i].start == start)
+            return true;
+    return false;
+}
+
+/* A guest that has an instance to itself creates its own compute instances. */
+static void create_instance_for(struct planning *p, const struct vgpu *v)
+{
+    const struct mig_step *created = NULL;
+    for (size_t i = 0; i < p->later.count; i++) {
+        const struct mig_step *s = &p->later.steps[i];
+        if (s->profile_id != vgpu_profile_id(&p->gpu, v))
+            continue;
+        if (!created && !has_instance_at(&p->gpu, s->start)) {
+            created = s;
+            add_step(p, s);
+        } else if (created && s->start == created->start && vgpu_shares_instance(&p->gpu, v)) {
+            add_step(p, s);
+        }
+    }
+}
+
+/* ---- removal ---- */
 
 static bool must_go(const struct planning *p, const struct vgpu *v)
 {
-    return !vgpu_find_same(p->goal, v) || p->new_setting ||
-           (p->move && !v->active && !shares_instance(p, v));
+    return !vgpu_find_same(p->goal, v) || p->new_setting || (p->move && !v->active);
 }
 
 static int check_idle(const struct planning *p, const struct vgpu *v, struct err *e)
@@ -102,92 +219,10 @@ static int remove_vgpus(struct planning *p, struct err *e)
         int code = next ? check_idle(p, next, e) : 0;
         if (!next || code < 0)
             return code;
+        if (p->shared)
+            (void)destroy_empty_instances(p, NULL); /* plan_instances reports a lasting failure */
         create_or_remove(p, VGPU_REMOVE, next);
     }
-}
-
-/* ---- GPU instances ---- */
-
-/* The slice that an existing vGPU occupies. If that is not reported, any other of its profile. */
-static const struct slice *instance_of(const struct planning *p, const struct vgpu *v,
-                                       const struct layout_rule *taken)
-{
-    for (size_t i = 0; i < p->gpu.slice_count; i++) {
-        const struct slice *s = &p->gpu.slices[i];
-        bool fits =
-            v->gi != VGPU_NONE ? s->gi == v->gi : s->profile_id == vgpu_profile_id(p->before, v);
-        for (size_t k = 0; fits && k < taken->piece_count; k++)
-            fits = taken->slices[k].start != s->start;
-        if (fits)
-            return s;
-    }
-    return NULL;
-}
-
-static void add_piece(struct layout_rule *rule, const struct profile *profile, uint32_t start)
-{
-    struct layout_slice *piece = layout_add_slice(rule);
-    memcpy(piece->profile, profile->name, sizeof piece->profile);
-    piece->count = 1;
-    piece->start = start;
-    piece->ci_start = LAYOUT_ANYWHERE;
-}
-
-static int add_instance(const struct planning *p, const struct vgpu *v, struct layout_rule *rule,
-                        struct err *e)
-{
-    const struct profile *profile =
-        gpu_model_profile_by_id(&p->gpu.gpu_model, vgpu_profile_id(p->before, v));
-    if (!profile)
-        return err_set(e, -EINVAL, "gpu%u does not report the GPU instance profile that %s needs",
-                       p->gpu.ordinal, v->type);
-    bool exists = vgpu_find_same(p->gpu.vgpu, v);
-    const struct slice *s = exists ? instance_of(p, v, rule) : NULL;
-    if (!exists || !shares_instance(p, v)) {
-        add_piece(rule, profile, s ? s->start : LAYOUT_ANYWHERE);
-        return 0;
-    }
-    /* None if a neighbor has added it; all of its profile if the driver does not say which. */
-    for (; s; s = instance_of(p, v, rule))
-        add_piece(rule, profile, s->start);
-    return 0;
-}
-
-/* Guests manage their own compute instances, so these go only with their GPU instance. */
-static bool is_needed(const struct plan *all, const struct mig_step *s)
-{
-    for (size_t i = 0; s->kind == STEP_CI_DESTROY && i < all->count; i++)
-        if (all->steps[i].kind == STEP_GI_DESTROY && all->steps[i].start == s->start)
-            return true;
-    return s->kind == STEP_GI_CREATE || s->kind == STEP_GI_DESTROY;
-}
-
-/* Leaves the GPU instances that the goal's first `count` vGPUs need. */
-static int set_instances(struct planning *p, size_t count, struct err *e)
-{
-    AUTO(layout) struct layout layout = LAYOUT_INIT;
-    AUTO(layout_change) struct layout_change change = LAYOUT_CHANGE_INIT;
-    struct layout_rule *rule = layout_add_rule(&layout);
-    rule->has_mode = rule->has_slices = true;
-    rule->mode = MODE_SLICES;
-    for (size_t i = 0; i < count; i++) {
-        int code = add_instance(p, &p->goal->vgpus[i], rule, e);
-        if (code < 0)
-            return code;
-    }
-    auto_free struct inventory_allocation *idle = mem_new(p->gpu.slice_count * sizeof *idle);
-    layout_plan(&(struct inventory_gpu){ .gpu = p->gpu, .slices = idle }, rule, &change);
-    if (change.verdict == LAYOUT_IMPOSSIBLE)
-        return err_set(e, -ENOSPC, "gpu%u is full: the GPU instances of these vGPUs do not fit %s",
-                       p->gpu.ordinal,
-                       p->gpu.vgpu->count ? "beside the existing ones" : "together");
-    if (change.verdict > LAYOUT_TO_DO)
-        return err_set(e, -EINVAL, "the GPU instances of gpu%u cannot be changed (%s)",
-                       p->gpu.ordinal, layout_verdict_name(change.verdict));
-    for (size_t i = 0; i < change.steps.count; i++)
-        if (is_needed(&change.steps, &change.steps.steps[i]))
-            add_step(p, &change.steps.steps[i]);
-    return 0;
 }
 
 /* ---- settings ---- */
@@ -215,7 +250,7 @@ static int change_settings(struct planning *p, struct err *e)
     bool new_mode = needed && (p->gpu.mig_now != p->mig || p->gpu.mig_pending != p->mig);
     bool new_vfs = h->vfs_total && (needed || goal->vfs_enabled) && !h->vfs_enabled;
     new_mode = new_mode && !h->count;
-    int code = (new_mode || new_vfs) && p->gpu.slice_count ? set_instances(p, 0, e) : 0;
+    int code = new_mode || new_vfs ? destroy_empty_instances(p, e) : 0;
     if (code < 0)
         return code;
     if (new_mode)
@@ -263,9 +298,20 @@ static void create_vgpus(struct planning *p)
 {
     AUTO_PTR(vgpu_host_free) struct vgpu_host *existing = vgpu_host_copy(p->gpu.vgpu);
     assign_vfs(p);
-    for (size_t i = 0; i < p->goal->count; i++)
+    for (size_t i = 0; i < p->goal->count; i++) {
+        if (p->opens[i])
+            create_instance_for(p, &p->goal->vgpus[i]);
         if (!vgpu_find_same(existing, &p->goal->vgpus[i]))
             create_or_remove(p, VGPU_CREATE, &p->goal->vgpus[i]);
+    }
+}
+
+static bool any_shares_instance(const struct gpu *c, const struct vgpu_host *h)
+{
+    for (size_t i = 0; i < h->count; i++)
+        if (vgpu_shares_instance(c, &h->vgpus[i]))
+            return true;
+    return false;
 }
 
 static int read_goal(struct planning *p, struct err *e)
@@ -274,6 +320,7 @@ static int read_goal(struct planning *p, struct err *e)
     struct vgpu_host *goal = p->goal;
     vgpu_sort_for_creation(goal);
     p->mig = goal->count && vgpu_profile_id(p->before, &goal->vgpus[0]) != VGPU_NONE;
+    p->shared = any_shares_instance(p->before, h) || any_shares_instance(p->before, goal);
     if (p->mig) {
         goal->heterogeneous = false;
         goal->scheduler = VGPU_SCHEDULER_UNKNOWN;
@@ -297,7 +344,7 @@ static int plan_steps(struct planning *p, struct err *e)
     if (code == 0)
         code = change_settings(p, e);
     if (code == 0 && p->gpu.mig_now && (created || p->steps.count))
-        code = set_instances(p, p->goal->count, e);
+        code = plan_instances(p, e);
     if (code == 0)
         create_vgpus(p);
     return code;

@@ -5,7 +5,11 @@
  * this order, because each can undo or prevent the following ones:
  *
  *     remove vGPUs; change the MIG mode, with the VFs disabled; enable the VFs; set heterogeneous
- *     mode; set the scheduler; create GPU instances; create vGPUs, the largest first
+ *     mode; set the scheduler; destroy empty GPU instances; create vGPUs, the largest first
+ *
+ * The driver chooses a vGPU's instance, and one in an empty instance closes it to other sizes. So
+ * an instance is created just before its first vGPU, and where instances are shared, it is
+ * destroyed right after its last. Any choice of the driver then fits, also in a rollback.
  *
  * A setting can change only on an empty GPU. Its idle vGPUs are then removed and created again,
  * with the same VFs and UUIDs.
