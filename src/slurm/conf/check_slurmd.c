@@ -64,9 +64,8 @@ static void advise_new_files(const struct slurm_site *s, struct finding *x)
         advise_installer(s, x);
         return;
     }
-    finding_why(x, "Apply this patch to Slurm's files on all machines, and restart slurmctld "
-                   "before slurmd.");
-    finding_next(x, "divvy slurm conf --diff");
+    finding_why(x, "Remove it from gres.conf and from the node's Gres= in slurm.conf, on all "
+                   "machines. Restart slurmctld on the controller, and then slurmd here.");
     finding_next(x, "sudo systemctl restart slurmd");
 }
 

@@ -60,8 +60,7 @@ def test_three_servers_get_one_queue_and_a_fourth_joins_while_jobs_run():
         limit = json.loads(alice.run("divvy", "show", before, "--json").stdout)["limit_us"]
 
         lab.follow_page("Set up the cluster")
-        keys = 1 + len(lab.nodes)  # ssh-keygen and ssh-copy-id
-        assert keys + len("".join(lab.page_blocks("Set up the cluster")).splitlines()) <= 10
+        assert len("".join(lab.page_blocks("Set up the cluster")).splitlines()) <= 6
         assert len({node.run("sha256sum", "/etc/munge/munge.key").stdout for node in lab.nodes}) == 1
         for node in lab.nodes[1:]:
             node.run("test", "-s", "/etc/munge/munge.key.before-divvy")

@@ -309,6 +309,43 @@ static void the_script_must_have_the_defaults_per_gpu(void **state)
     assert_true(script_is_reported(&s));
 }
 
+/* The commands of the finding, separated by "; "; "" without it. Caller frees. */
+static char *slurmd_advice(const struct slurm_site *s)
+{
+    AUTO(findings) struct findings all = FINDINGS_INIT;
+    struct text t = TEXT_INIT;
+    assert_int_equal(slurm_check(s, &all, NULL), 0);
+    for (const struct finding *x = all.list; x < all.list + all.count; x++)
+        for (size_t i = 0; text_same(x->id, "slurmd_down") && x->next[i]; i++)
+            text_addf(&t, "%s%s", i ? "; " : "", x->next[i]);
+    return text_take(&t);
+}
+
+static void a_stopped_slurmd_gets_the_advice_for_its_cause(void **state)
+{
+    (void)state;
+    AUTO(slurm_site) struct slurm_site s = SLURM_SITE_INIT;
+    make(&listed, POOL_SLURM, &s);
+    for (int f = 0; f < FILES; f++)
+        parse(&s, (enum file)f, listed.files[f]);
+    s.has_installer = true;
+    auto_free char *running = slurmd_advice(&s);
+    assert_string_equal(running, "");
+
+    s.slurmd_absent = true;
+    auto_free char *stopped = slurmd_advice(&s);
+    assert_string_equal(stopped, "sudo systemctl restart slurmd");
+
+    s.inv.gpus[1].gpu.health = GPU_LOST;
+    auto_free char *lost = slurmd_advice(&s);
+    assert_true(text_starts(lost, "sudo divvy pool gpu1 off; "));
+    assert_non_null(strstr(lost, "install.sh"));
+
+    s.inv.gpus[0].pool = s.inv.gpus[1].pool = POOL_QUEUE;
+    auto_free char *left = slurmd_advice(&s);
+    assert_string_equal(left, "");
+}
+
 static void an_undefined_node_is_an_error(void **state)
 {
     (void)state;
@@ -329,6 +366,7 @@ int main(void)
         cmocka_unit_test(each_mistake_is_reported_at_its_line),
         cmocka_unit_test(a_missing_nvml_symlink_is_reported),
         cmocka_unit_test(the_script_must_have_the_defaults_per_gpu),
+        cmocka_unit_test(a_stopped_slurmd_gets_the_advice_for_its_cause),
         cmocka_unit_test(an_undefined_node_is_an_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
