@@ -46,7 +46,7 @@ static void advise_installer(const struct slurm_site *s, struct finding *x)
         if (name && !slurm_list_has("DEFAULT,could-be", name))
             text_addf(&servers, "%s%s", servers.len ? "," : "", name);
     }
-    finding_why(x, "Run divvy pool here, and the other commands as root on %s.",
+    finding_why(x, "Run the last three commands as root on %s.",
                 slurm_conf_value(&s->conf, "SlurmctldHost"));
     finding_next(x, "mv ~/slurm ~/slurm.$(date +%%s)");
     finding_next(x, "divvy --host %s slurm conf --dir ~/slurm", servers.buf);

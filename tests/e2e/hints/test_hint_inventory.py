@@ -9,6 +9,7 @@ from suggested_commands import commands_in, pattern, suggested
 
 # Commands that need more than a session has, by their beginning, and the test that runs them.
 ELSEWHERE = {
+    "divvy --host % slurm conf": "../long/slurm/test_faults.py",
     "divvy --host": "cli/test_several_servers.py",
     "divvy attach --resume": "jobs/test_resume.py",
     "divvy bench": "sharing/test_bench.py",
