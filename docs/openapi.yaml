@@ -2910,7 +2910,8 @@ components:
       description: |
         GPU hours. A slice counts as its fraction of the GPU, by compute or memory, whichever is
         larger. `seen` is the portion of `held` during which divvyd monitored processes, and `idle`
-        is the portion of `seen` with no process, or null if nothing was monitored. `measured` is
+        is the portion of `seen` with no process, or in pauses of a minute or more, or null if
+        nothing was monitored. `measured` is
         the portion of `seen` and `outside` for which utilization was reported (whole GPUs, and
         slices on Hopper and later). `busy` is that time weighted by utilization, so an hour at 30%
         is 0.3, or null if nothing was measured.
@@ -2918,7 +2919,7 @@ components:
                  seen_card_hours, idle_card_hours, measured_card_hours, busy_card_hours]
       properties:
         parts: {type: integer, description: The number of slices and whole GPUs}
-        asked_card_hours: {type: number, description: The time limit multiplied by the GPU fraction}
+        asked_card_hours: {type: number, description: 'The time limit multiplied by the GPU fraction, or `held` for a job without --time'}
         held_card_hours: {type: number}
         compute_card_hours: {type: number}
         memory_card_hours: {type: number}

@@ -214,7 +214,7 @@ void request_advice_add_text(struct text *t, const struct request_advice *a, con
             text_add(t, ". That allows for the slowdown with the smaller request");
     } else {
         text_addf(t,
-                  "had no process on the GPU for most of their time (%.1f GPU hours); run the "
+                  "left the GPU idle for most of their time (%.1f GPU hours); run the "
                   "CPU work in a job that requests no GPU",
                   a->idle_us / (double)CLOCK_HOUR);
     }

@@ -259,21 +259,26 @@ static double hours_or_nan(json_t *line, const char *key)
     return json_is_null(json_object_get(line, key)) ? (double)NAN : hours(line, key);
 }
 
+struct usage_totals usage_totals_from_json(json_t *j)
+{
+    return (struct usage_totals){ .requested = hours(j, "asked_card_hours"),
+                                  .held = hours(j, "held_card_hours"),
+                                  .compute = hours_or_nan(j, "compute_card_hours"),
+                                  .mem = hours_or_nan(j, "memory_card_hours"),
+                                  .seen = hours(j, "seen_card_hours"),
+                                  .idle = hours(j, "idle_card_hours"),
+                                  .measured = hours(j, "measured_card_hours"),
+                                  .busy = hours(j, "busy_card_hours"),
+                                  .outside = hours(j, "outside_card_hours") };
+}
+
 static int line_from_json(struct ledger *l, json_t *line, struct err *e)
 {
     struct fields f;
     fields_open(&f, line, "a line of usage", e);
     const char *key = fields_text(&f, "key", FIELD_REQUIRED, 255);
-    struct usage_totals h = { .parts = fields_u64(&f, "parts", FIELD_REQUIRED, 0, INT64_MAX, 0),
-                              .requested = hours(line, "asked_card_hours"),
-                              .held = hours(line, "held_card_hours"),
-                              .compute = hours_or_nan(line, "compute_card_hours"),
-                              .mem = hours_or_nan(line, "memory_card_hours"),
-                              .seen = hours(line, "seen_card_hours"),
-                              .idle = hours(line, "idle_card_hours"),
-                              .measured = hours(line, "measured_card_hours"),
-                              .busy = hours(line, "busy_card_hours"),
-                              .outside = hours(line, "outside_card_hours") };
+    struct usage_totals h = usage_totals_from_json(line);
+    h.parts = fields_u64(&f, "parts", FIELD_REQUIRED, 0, INT64_MAX, 0);
     int r = fields_close(&f, FIELDS_LENIENT);
     if (r < 0)
         return r;

@@ -5,16 +5,15 @@
  * The unit is GPU·µs. A slice counts with its dominant fraction (core/job/charge.h). Usage is
  * booked by local day and split at midnight, so a month is the sum of its days.
  *
- *     asked     fraction × time limit (equal to `held` without a limit)
+ *     asked     fraction × time limit (equal to `held` for a job without --time)
  *     held      fraction × time from placement to end
  *     seen      the part of `held` in which divvyd polled the process list
- *     idle      the part of `seen` without any process
+ *     idle      the part of `seen` without a process, or in pauses of a minute or more
  *     measured  the part of `seen` and `outside` with utilization readings
  *     busy      `measured` weighted by utilization: an hour at 30% counts as 0.3
  *     outside   fraction × time used by unmanaged processes; not in `held`
  *
- * The idle ratio is idle/seen and utilization is busy/measured. Each is unknown if its denominator
- * is 0.
+ * core/proto/usage_ratios.h turns these into the idle ratio and the utilization.
  *
  *     AUTO(ledger) struct ledger l = LEDGER_INIT;
  *     ledger_add_usage(&l, "alice", &(struct usage_totals){ .parts = 1, .held = 3.6e9 });
@@ -39,6 +38,8 @@ void usage_totals_add(struct usage_totals *to, const struct usage_totals *more);
 
 /* {"parts", "asked_card_hours", "held_card_hours", …}; null where nothing was seen or measured. */
 json_t *usage_totals_to_json(const struct usage_totals *h);
+/* Reads the hours of such an object, but not "parts". */
+struct usage_totals usage_totals_from_json(json_t *j);
 
 enum ledger_by { LEDGER_BY_USER = 0, LEDGER_BY_ACCOUNT, LEDGER_BY_PROFILE, LEDGER_BY_GPU };
 /* "user", "account", "profile", "card". */

@@ -4,6 +4,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "core/proto/usage_ratios.h"
 #include "core/sharing/usage_attribution.h"
 
 /* A longer gap between snapshots (hung driver, system suspend) counts as unobserved. */
@@ -25,6 +26,37 @@ static void take_busy(struct job *j, const struct placement_item *item, double g
     j->attempt->samples.busy_gpu_us += gpu_us * percent / 100;
 }
 
+/*
+ * Returns how much idle time this interval adds to the allocation. A pause counts from its
+ * beginning once `divvy top` shows it, and time without a process counts at once.
+ */
+static double take_idle_us(struct job *j, size_t item, bool has_no_process, double span_us,
+                           int64_t now_us)
+{
+    double *pause_us = &j->attempt->idle.allocations[item].pause_us;
+    int64_t since_us = idle_allocation_since_us(j, item);
+    /* A replica waits for requests, and a benchmark's tenants use its GPU. */
+    bool may_be_idle = !job_is_replica(&j->facts) && !j->request.benchmark;
+    if (!since_us || since_us == now_us)
+        *pause_us = 0;
+    if (!since_us || !may_be_idle)
+        return 0;
+    if (has_no_process)
+        return span_us;
+    *pause_us += span_us;
+    if (now_us - since_us < USAGE_IDLE_AFTER_US)
+        return 0;
+    double idle_us = *pause_us;
+    *pause_us = 0;
+    return idle_us;
+}
+
+/* With host PIDs, the processes are unknown, but the GPU's load still tells when a job is idle. */
+static bool is_observed(const struct gpu *c, const struct attribution *use)
+{
+    return use->presence != PRESENCE_UNKNOWN || use->load_known || c->known & KNOWN_LOAD;
+}
+
 static void account_interval(struct daemon *d, struct job *j, int64_t since_us, int64_t until_us)
 {
     struct attempt *a = j->attempt;
@@ -36,12 +68,11 @@ static void account_interval(struct daemon *d, struct job *j, int64_t since_us, 
             continue;
         take_busy(j, item, share_of(item) * span);
         struct attribution use = attribution_of(&m->last, m->owners, &item->part, j->id);
-        enum presence presence = use.presence;
-        /* With host PIDs, counting only known presence would count only the idle time. */
-        if (presence != PRESENCE_UNKNOWN || (use.load_known && use.load_percent > 0))
-            a->samples.seen_gpu_us += share_of(item) * span;
-        if (presence == PRESENCE_NONE && !j->request.benchmark) /* its tenants use the GPU */
-            a->samples.idle_gpu_us += share_of(item) * span;
+        if (!is_observed(&m->last, &use))
+            continue;
+        a->samples.seen_gpu_us += share_of(item) * span;
+        a->samples.idle_gpu_us +=
+            share_of(item) * take_idle_us(j, i, use.presence == PRESENCE_NONE, span, until_us);
     }
 }
 
@@ -57,9 +88,9 @@ void idle_accounting_update(struct daemon *d, struct now taken)
         if (taken.boot_us <= since)
             continue;
         bool seen = a->samples.sampled_boot_us && taken.boot_us - since <= GAP_US;
-        if (taken.boot_us - since <= GAP_US)
-            account_interval(d, j, since, taken.boot_us);
         a->samples.sampled_boot_us = taken.boot_us;
-        idle_timeout_check(j, since, taken.boot_us, seen);
+        idle_timeout_check(j, since, taken.boot_us, seen); /* finds the idle allocations */
+        if (j->state == JOB_RUNNING && taken.boot_us - since <= GAP_US)
+            account_interval(d, j, since, taken.boot_us);
     }
 }

@@ -144,10 +144,10 @@ static enum activity gpu_activity(const struct job *j, bool *ret_ask_cpu, bool *
 static void track_allocations(struct job *j, int64_t now_us, bool seen)
 {
     struct attempt *a = j->attempt;
-    if (!a->idle.allocation_since_boot_us && a->place.count)
-        a->idle.allocation_since_boot_us = mem_new(a->place.count * sizeof(int64_t));
+    if (!a->idle.allocations && a->place.count)
+        a->idle.allocations = mem_new(a->place.count * sizeof *a->idle.allocations);
     for (size_t i = 0; i < a->place.count; i++) {
-        int64_t *since_us = &a->idle.allocation_since_boot_us[i];
+        int64_t *since_us = &a->idle.allocations[i].since_boot_us;
         bool ask_cpu = false, processes = false;
         if (allocation_activity(j, &a->place.items[i], &ask_cpu, &processes) != ACTIVITY_IDLE ||
             ask_cpu)
@@ -160,7 +160,7 @@ static void track_allocations(struct job *j, int64_t now_us, bool seen)
 int64_t idle_allocation_since_us(const struct job *j, size_t item)
 {
     const struct idle_timeout *h = &j->attempt->idle;
-    int64_t since_us = h->allocation_since_boot_us ? h->allocation_since_boot_us[item] : 0;
+    int64_t since_us = h->allocations ? h->allocations[item].since_boot_us : 0;
     if (j->state != JOB_RUNNING)
         return 0;
     if (since_us)

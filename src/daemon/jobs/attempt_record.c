@@ -55,7 +55,7 @@ void attempt_free(struct job *j)
         cgroup_done(&a->ram->cgroup);
     free(a->ram);
     placement_done(&a->place);
-    free(a->idle.allocation_since_boot_us);
+    free(a->idle.allocations);
     free(a->task_pids);
     free(a->cpus);
     free(a->stuck_text);

@@ -31,6 +31,11 @@
 
 struct daemon;
 
+struct idle_allocation {
+    int64_t since_boot_us; /* 0: busy or unknown */
+    double pause_us;       /* idle time that counts only if the pause lasts (idle_accounting.c) */
+};
+
 /* Idle tracking of an attempt, as observed by this divvyd (attempts/idle_timeout.c). */
 struct idle_timeout {
     int64_t since_boot_us;  /* idle at every check since then; 0: busy or unknown */
@@ -38,7 +43,7 @@ struct idle_timeout {
     int64_t cpu_us;         /* CPU time at the last check; -1: not read */
     enum { IDLE_NO_PROCESS = 0, IDLE_NO_LOAD, IDLE_NO_CPU } how;
     bool requeues; /* requeue instead of cancelling when the grace period ends */
-    int64_t *allocation_since_boot_us; /* like since_boot_us, per allocation; owned, or NULL */
+    struct idle_allocation *allocations; /* owned, or NULL */
 };
 
 /* Removal of Docker containers after their supervisor died (attempts/docker_cleanup.c). */

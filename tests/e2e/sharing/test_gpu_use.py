@@ -114,6 +114,44 @@ def test_a_busy_job_with_host_pids_is_not_reported_as_always_idle(server):
     assert used["seen_card_hours"] - used["idle_card_hours"] >= used["busy_card_hours"] > 0
 
 
+def usage_of(divvy):
+    """The only row of the table, by column."""
+    titles, row = (line.split() for line in divvy.run("usage").stdout.splitlines())
+    return dict(zip(titles, row))
+
+
+def test_a_forgotten_notebook_is_idle_in_the_reports(server):
+    divvy = server.start("rtx4090:1", "whole")
+    job = server.submit("--gpus 1", "--mem 20G")
+    server.await_use(1, gib=20)
+    [before] = divvy.json("usage")["lines"]
+    server.advance(240, step=10)
+    [after] = divvy.json("usage")["lines"]
+    assert 240 <= 3600 * (after["idle_card_hours"] - before["idle_card_hours"]) + 0.1, "with its first minute"
+    assert after["idle_card_hours"] <= after["seen_card_hours"] + 1e-6
+    assert usage_of(divvy)["IDLE"] == "100%" and divvy.json("report")["total"]["idle_gpu_hours"] > 0.066
+    assert server.undisturbed(job)
+
+
+def test_a_short_pause_is_not_idle(server):
+    divvy = server.start("rtx4090:1", "whole")
+    server.submit("--gpus 1", "--mem 20G")
+    server.await_use(1, gib=20)
+    [before] = divvy.json("usage")["lines"]
+    server.advance(10, step=5)
+    [after] = divvy.json("usage")["lines"]
+    assert after["idle_card_hours"] == before["idle_card_hours"] or after["held_card_hours"] > 1 / 60
+    assert after["seen_card_hours"] > before["seen_card_hours"]
+
+
+def test_a_slice_without_load_readings_is_neither_idle_nor_busy(server):
+    divvy = server.start("a100-80gb:1", "auto")
+    server.submit("--slice 3g.40gb", "--mem 20G")
+    until(lambda: look(divvy)[0]["processes"], "the notebook has started")
+    server.advance(300, step=10)
+    assert (usage_of(divvy)["IDLE"], usage_of(divvy)["BUSY"]) == ("n/a", "n/a")
+
+
 def train_beside_a_notebook(server, notebook, asks, load, ends_unseen=False):
     """The driver lists the host's PIDs, and the GPU is idle while the training starts. Returns the completed job."""
     divvy = server.start("rtx4090:1", "shared")

@@ -1,6 +1,7 @@
 /* `divvy history`: lists finished attempts as a table, CSV or JSON. */
 #include <errno.h>
 #include <inttypes.h>
+#include <math.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -14,6 +15,7 @@
 #include "client/render/table_fit.h"
 #include "client/command/own_jobs.h"
 #include "client/command/option_rows.h"
+#include "core/proto/usage_ratios.h"
 #include "client/rpc/reason_format.h"
 #include "core/messages/reason.h"
 #include "core/replay/request_options.h"
@@ -148,7 +150,8 @@ static void row_table(struct table *t, const struct job_view *v, json_t *j, int6
     AUTO(text) struct text ended = TEXT_INIT;
     AUTO(text) struct text state = TEXT_INIT;
     json_t *usage = json_object_get(j, "usage");
-    double seen = json_number_value(json_object_get(usage, "seen_card_hours"));
+    struct usage_totals totals = usage_totals_from_json(usage);
+    double idle = usage_idle_ratio(&totals);
     format_request(&asks, &v->request, v->wording);
     job_view_add_node_count(&asks, v);
     text_add(&state, state_word(v));
@@ -168,11 +171,10 @@ static void row_table(struct table *t, const struct job_view *v, json_t *j, int6
     table_cell(t, ended.buf);
     table_cell(t, ran.buf);
     table_cellf(t, "%.2f", json_number_value(json_object_get(usage, "held_card_hours")));
-    if (seen > 0)
-        table_cellf(t, "%.0f%%",
-                    100 * json_number_value(json_object_get(usage, "idle_card_hours")) / seen);
-    else
+    if (isnan(idle))
         table_cell(t, "n/a");
+    else
+        table_cellf(t, "%.0f%%", 100 * idle);
 }
 
 /* ---- the list ---- */

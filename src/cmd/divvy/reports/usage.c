@@ -8,6 +8,7 @@
 #include "client/command/option_rows.h"
 #include "cmd/divvy/remote/usage_sum.h"
 #include "cmd/divvy/reports/daily_usage.h"
+#include "core/proto/usage_ratios.h"
 
 #define HOUR_US 3.6e9
 
@@ -22,13 +23,14 @@ static const char doc[] =
     "each user, account, profile or GPU. The default is this month, by user. Columns ending in -H "
     "are in GPU hours; a slice counts as its fraction of the GPU.\n\n"
     "  ALLOCATIONS  number of GPUs and slices allocated to jobs\n"
-    "  REQUESTED-H  requested time, according to the time limits\n"
+    "  REQUESTED-H  time limits; for a job without --time, its allocated time\n"
     "  ALLOCATED-H  allocated time: the larger of the next two\n"
     "  COMPUTE-H    allocated time, weighted by compute units\n"
     "  MEMORY-H     allocated time, weighted by memory\n"
-    "  IDLE         fraction of the time in which no process used the GPU\n"
-    "  BUSY         GPU utilization; n/a if the driver does not report it\n"
+    "  IDLE         fraction of the time that 'divvy top' showed as idle\n"
+    "  BUSY         GPU utilization\n"
     "  OUTSIDE-H    GPU time of programs started without Divvy, if any\n\n"
+    "IDLE and BUSY are n/a if most of the hours were not measured. "
     "In a pipe or a narrow window, the first three are GPUS, ASKED-H and HELD-H.";
 
 static int parse_by(const struct option_row *row, const char *value, struct err *e)
@@ -61,12 +63,12 @@ static const char *title(enum ledger_by by, const struct screen *s)
     return titles[by];
 }
 
-static void add_percent(struct table *t, double part, double whole)
+static void add_percent(struct table *t, double ratio)
 {
-    if (whole > 0)
-        table_cellf(t, "%.0f%%", 100 * part / whole);
-    else
+    if (isnan(ratio))
         table_cell(t, "n/a");
+    else
+        table_cellf(t, "%.0f%%", 100 * ratio);
 }
 
 static void add_hours(struct table *t, double gpu_us)
@@ -124,8 +126,8 @@ static void draw(const struct ledger *l, const struct screen *s, struct text *re
         add_hours(&t, h->held);
         add_hours(&t, h->compute);
         add_hours(&t, h->mem);
-        add_percent(&t, h->idle, h->seen);
-        add_percent(&t, h->busy, h->measured);
+        add_percent(&t, usage_idle_ratio(h));
+        add_percent(&t, usage_busy_ratio(h));
         if (outside)
             add_hours(&t, h->outside);
         if (l->waits)

@@ -11,9 +11,7 @@
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/gpu/unmanaged/unmanaged_process.h"
 #include "core/proto/lease.h"
-
-/* Shorter pauses, such as loading a model or a checkpoint, are not shown. The page does the same. */
-#define IDLE_AFTER_US CLOCK_MINUTE
+#include "core/proto/usage_ratios.h"
 
 /* The state for dividing one GPU. */
 struct division {
@@ -126,7 +124,7 @@ static struct tile *add_held(const struct division *d, const struct holder *h, j
     int64_t latest_end_us = member_number(hold, "until_wall_us", 0);
     tile->until_wall_us = member_number(hold, "limit_end_wall_us", latest_end_us);
     tile->idle_since_wall_us = member_number(hold, "idle_since_wall_us", 0);
-    if (d->state->now.wall_us - tile->idle_since_wall_us < IDLE_AFTER_US)
+    if (d->state->now.wall_us - tile->idle_since_wall_us < USAGE_IDLE_AFTER_US)
         tile->idle_since_wall_us = 0;
     tile->idle_end_wall_us = member_number(hold, "idle_end_wall_us", 0);
     tile->mine = h->user[0] && text_same(h->user, server_state_viewer(d->state));

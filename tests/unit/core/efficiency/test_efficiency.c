@@ -338,7 +338,7 @@ static void idle_advice_needs_an_hour(void **state)
     repeat(&r, 2, idle);
     repeat(&r, 2, used(2));
     expect_advice(&r, ADVICE_IDLE,
-                  "8 of your last 10 completed jobs had no process on the GPU for most of their "
+                  "8 of your last 10 completed jobs left the GPU idle for most of their "
                   "time (1.2 GPU hours); run the CPU work in a job that requests no GPU");
 }
 

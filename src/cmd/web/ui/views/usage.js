@@ -70,6 +70,17 @@ const hoursOf = (line) => [
   line.outside_card_hours,
 ];
 
+/**
+ * Where most hours were not measured, no known idle time does not mean that there was none.
+ * @type {(line: UsageLine) => UsageLine}
+ */
+function withUnknownIdle(line) {
+  const measured = line.measured_card_hours - (line.outside_card_hours ?? 0);
+  const idle = line.idle_card_hours ?? 0;
+  const known = Math.max(measured, idle) >= line.held_card_hours / 2 || idle >= 0.05;
+  return known ? line : { ...line, idle_card_hours: null };
+}
+
 /** @type {(by: string, month: string, lines: UsageLine[]) => void} */
 function saveCsv(by, month, lines) {
   const hours = ['requested', 'allocated', 'busy', 'idle', 'unmanaged'].map((name) => `${name}_gpu_hours`);
@@ -94,7 +105,7 @@ const hours = (value) =>
 /** @type {(by: string, usage: Usage, lines: UsageLine[], waits: boolean, summary: UsageSummary) => Child} */
 function report(by, usage, lines, waits, summary) {
   const total = totalOf(lines);
-  const { held_card_hours: held, busy_card_hours: busy, idle_card_hours: idle } = total;
+  const { held_card_hours: held, busy_card_hours: busy, idle_card_hours: idle } = withUnknownIdle(total);
   const causes = Object.entries(summary.idle_waiting_gpu_hours ?? {});
   const unused = sum(causes.map(([, value]) => value));
   /** @param {UsageLine} line */
@@ -103,7 +114,7 @@ function report(by, usage, lines, waits, summary) {
   /** @param {UsageLine} line */
   const row = (line) => [
     by === 'user' && line !== total ? userLink(line.key) : line.key,
-    ...hoursOf(line).map(hours),
+    ...hoursOf(withUnknownIdle(line)).map(hours),
     ...(waits ? [number(line.jobs), duration(line.wait_median_us), duration(completion(line))] : []),
   ];
   const figures = [
