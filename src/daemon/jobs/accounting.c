@@ -66,7 +66,7 @@ static int64_t booked_us(const struct attempt *a)
     return a->shares ? a->shares->booked_us : 0;
 }
 
-/* For a job without a time limit, the requested time equals the time used. */
+/* A job without --time has not requested its limit, so it counts with the time that it held. */
 static struct usage_totals allocation_usage(const struct job *j, const struct placement_item *item,
                                             int64_t span_us, double all_ppm)
 {
@@ -74,7 +74,7 @@ static struct usage_totals allocation_usage(const struct job *j, const struct pl
     uint32_t ppm = item->compute_ppm > item->mem_ppm ? item->compute_ppm : item->mem_ppm;
     double share = ppm / 1e6;
     double part = all_ppm > 0 ? ppm / all_ppm : 0;
-    int64_t left_us = j->limit_us - booked_us(a);
+    int64_t left_us = job_lacks_time(&j->facts) ? 0 : j->limit_us - booked_us(a);
     return (struct usage_totals){ .requested = share * (double)(left_us > 0 ? left_us : span_us),
                                   .held = share * (double)span_us,
                                   .compute = item->compute_ppm / 1e6 * (double)span_us,
