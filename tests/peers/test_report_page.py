@@ -24,6 +24,9 @@ def test_the_html_draws_its_charts_and_loads_nothing(divvy, page, tmp_path):
     assert MARKUP in page.texts("th") and not page.js("return window.run")
     assert any("ask for --gpu-mem 7G" in text for text in page.texts("p"))
     assert page.js("return performance.getEntriesByType('resource').length") == 0
+    below = "return document.querySelector('.overview').getBoundingClientRect().bottom > innerHeight"
+    assert not page.js(below) and {"Part of the server", "Median wait"} <= set(page.texts("th"))
+    assert {"Held by jobs", "Held but idle"} <= set(page.texts("dt")) and not {"A", "B"} & set(page.texts("th"))
     page.audit("report")
     page.emulate(PHONE)
     page.audit("report-phone")

@@ -1,13 +1,14 @@
 """`divvy report`. Its HTML is opened in a browser by tests/peers/test_report_page.py."""
 import csv
 import io
+import re
 import time
 
 import pytest
 
 import harness
 from clocks import Clock
-from recorded_use import GIB, HOUR_US, add_past_jobs, database, end_program, run_job, sample, snapshot
+from recorded_use import GIB, HOUR_US, add_hours, add_past_jobs, database, end_program, noon_us, run_job, sample, snapshot
 
 MARKUP = "=<b>&"
 SAME = {"requested_gpu_hours": "asked_card_hours", "held_gpu_hours": "held_card_hours", "jobs": "jobs",
@@ -63,6 +64,27 @@ def test_two_periods_agree_with_usage_in_every_format(divvy):
                        "--compare", f"{first}..{report['compared']['last_day']}")
     assert alone["total"]["held_gpu_hours"] == alone["compared"]["total"]["held_gpu_hours"] == 2
     assert alone["total"]["tenants_peak"] == 2 and alone["advice"] == []
+
+
+def test_the_first_screen_answers_a_managers_questions(box, machine):
+    box.divvy.configure("soft_defaults: on\ndefault_time: 1d\nmax_time: 7d\ncards: {default: {pool: queue}}\n")
+    divvy = box.divvy.start()
+    run_job(divvy, "--gpus", "1")
+    total = divvy.json("report")["total"]
+    assert total["requested_gpu_hours"] == total["held_gpu_hours"], "nobody requested the default seven days"
+    with database(divvy) as db:
+        add_past_jobs(db, "anna", days_ago=3, count=1, wait_hours=1)
+        add_past_jobs(db, "anna", days_ago=2, count=12, wait_hours=0.5)
+        add_hours(db, noon_us(2), "ben", 1, held=6, seen=6, measured=0.1, busy=0.09)
+    day = time.strftime("%Y-%m-%d", time.localtime(noon_us(2) / 1e6))
+    words = "report", "--from", day, "--to", day
+    drawn = harness.on_terminal([divvy.client, *words], divvy.env)
+    rows = [line.split() for line in re.sub(r"\x1b\[[0-9;]*m", "", drawn).splitlines()]
+    assert ["USER", "SERVER", "HELD-H", "IDLE-H", "UNMEASURED-H", "JOBS", "MEDIAN-WAIT"] in rows[:12]
+    lines = {row[0]: row[2:] for row in rows[:12] if row}
+    assert lines["anna"] == ["12.0", "3.0", "0.0", "12", "30m"] and lines["ben"] == ["6.0", "n/a", "5.9", "0", "n/a"]
+    assert "equested" not in drawn + divvy.run(*words, "--html").stdout
+    assert "REQUESTED" in divvy.run(*words).stdout
 
 
 def test_running_jobs_are_tenants_and_slices_are_not_measured(divvy):

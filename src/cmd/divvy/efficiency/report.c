@@ -21,12 +21,12 @@ static const char doc[] =
     "Reports how efficiently the GPUs were used, and compares two periods.\vThe default is this "
     "month. PERIOD is a month (2026-10), a day, or a range (2026-10-01..2026-10-14); without it, "
     "--compare takes the period just before. Hours are GPU hours, as in 'divvy usage'.\n\n"
-    "  REQUESTED  time that jobs asked for, according to their time limits\n"
+    "  REQUESTED  time limits, as in 'divvy usage'; only in a pipe, CSV and JSON\n"
     "  HELD       time allocated to jobs and leases\n"
     "  UNMANAGED  time of programs started without Divvy\n"
     "  USED       time weighted by utilization; n/a if it was not measured\n"
-    "  UTIL       utilization, over the time for which it was measured\n"
-    "  IDLE       time held without any process on the GPU\n"
+    "  UTIL       utilization; n/a if most of the time was not measured\n"
+    "  IDLE       time held that 'divvy top' showed as idle\n"
     "  WAIT       mean wait for resources, without holds, dependencies and --begin\n"
     "  COMPLETION mean time from the beginning of that wait to the job's end\n"
     "  TENANTS    mean number of jobs and unmanaged users on a GPU in use\n\n"
@@ -112,6 +112,7 @@ static int print(const struct session *s, struct report_call *c)
         auto_json json_t *j = report_to_json(&c->report);
         return subcommand_print_json(j);
     }
+    c->report.for_people = c->html || s->screen.tty;
     if (c->csv) {
         report_add_csv(&t, &c->report);
     } else if (c->html) {

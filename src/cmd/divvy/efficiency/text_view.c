@@ -9,7 +9,7 @@
 static void add_value(struct table *t, enum figure f, const struct efficiency_line *l)
 {
     AUTO(text) struct text cell = TEXT_INIT;
-    figure_add_text(&cell, f, figure_value(f, l));
+    figure_add_text(&cell, f, report_shown_value(f, l));
     table_cell(t, cell.buf);
 }
 
@@ -37,8 +37,8 @@ static void add_summary_row(struct table *t, const struct report *r, enum figure
         add_value(t, f, &r->periods[i].total);
     if (r->count == 1)
         return;
-    figure_add_change(&change, f, figure_value(f, &r->periods[0].total),
-                      figure_value(f, &r->periods[1].total));
+    figure_add_change(&change, f, report_shown_value(f, &r->periods[0].total),
+                      report_shown_value(f, &r->periods[1].total));
     table_cell(t, change.len ? change.buf : "n/a");
 }
 
@@ -53,7 +53,8 @@ static void add_summary(struct text *out, const struct report *r, const struct s
     if (r->count > 1)
         table_column(&t, "CHANGE", TABLE_RIGHT);
     for (enum figure f = 0; f < FIGURES; f++)
-        add_summary_row(&t, r, f);
+        if (report_has_figure(r, f))
+            add_summary_row(&t, r, f);
     table_draw(&t, s, out);
 }
 
@@ -98,6 +99,66 @@ static void add_group(struct text *out, const struct report *r, enum efficiency_
     table_draw(&t, s, out);
 }
 
+static void add_headline(const struct report *r, const char *label, const struct headline *periods,
+                         void *table)
+{
+    table_cell(table, label);
+    for (size_t i = 0; i < r->count; i++)
+        table_cell(table, periods[i].value.buf);
+    if (r->count == 1)
+        table_cell(table, periods[0].detail.buf);
+}
+
+static void add_headlines(struct text *out, const struct report *r, const struct screen *s)
+{
+    AUTO(table) struct table t = TABLE_INIT;
+    AUTO(text) struct text first = TEXT_INIT, last = TEXT_INIT;
+    report_add_period_name(&first, r, 0);
+    report_add_period_name(&last, r, r->count - 1);
+    t.untitled = r->count == 1;
+    table_column(&t, "", 0);
+    table_column(&t, first.buf, TABLE_RIGHT);
+    table_column(&t, last.buf, r->count == 1 ? TABLE_WRAP : TABLE_RIGHT);
+    report_each_headline(r, add_headline, &t);
+    table_draw(&t, s, out);
+    text_add(out, "\n");
+}
+
+static void add_overview_row(struct table *t, const struct report *r,
+                             const struct efficiency_line *l)
+{
+    table_cell(t, l->name);
+    for (enum overview_column c = 0; c < OVERVIEW_COLUMNS; c++) {
+        AUTO(text) struct text cell = TEXT_INIT;
+        report_add_overview_cell(&cell, r, c, l);
+        if (report_overview_has_column(r, c))
+            table_cell(t, cell.buf);
+    }
+}
+
+static void add_overview(struct text *out, const struct report *r, const struct screen *s)
+{
+    enum efficiency_by by = report_overview_group(r);
+    const struct efficiency_group *g = &report_main_period(r)->groups[by];
+    AUTO(table) struct table t = TABLE_INIT;
+    char title[TITLE_SIZE];
+    table_column(&t, upper(efficiency_by_name(by), title), TABLE_TRUNCATE);
+    for (enum overview_column c = 0; c < OVERVIEW_COLUMNS; c++)
+        if (report_overview_has_column(r, c))
+            table_column(&t, overview_titles[c].terminal, TABLE_RIGHT);
+    for (size_t i = 0; i < g->count; i++)
+        if (report_overview_has_line(g->lines[i]))
+            add_overview_row(&t, r, g->lines[i]);
+    if (!t.cell_count)
+        return;
+    if (r->count > 1) {
+        report_add_period_name(out, r, r->count - 1);
+        text_add(out, ":\n");
+    }
+    table_draw(&t, s, out);
+    text_add(out, "\n");
+}
+
 static void add_advice(const char *sentence, void *table)
 {
     table_cell(table, "Advice:");
@@ -127,6 +188,10 @@ static void add_sentences(struct text *out, const struct report *r, const struct
 void report_add_text(struct text *t, const struct report *r, const struct screen *s)
 {
     add_heading(t, r);
+    if (r->for_people) {
+        add_headlines(t, r, s);
+        add_overview(t, r, s);
+    }
     add_summary(t, r, s);
     for (enum efficiency_by by = 0; by < EFFICIENCY_GROUPS; by++)
         if (!r->hidden[by] && report_main_period(r)->groups[by].count)
