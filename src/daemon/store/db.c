@@ -40,6 +40,12 @@ static int corruption_error(const char *message, const char *path, struct err *e
     return backup_fail_damaged(path, message, e);
 }
 
+char *db_path_without_links(const char *dir)
+{
+    auto_free char *real = realpath(dir, NULL);
+    return text_fmt("%s/divvy.db", real ? real : dir); /* SQLite reports a missing directory */
+}
+
 int db_failed(sqlite3 *db, const char *path, int rc, struct err *e)
 {
     switch (rc & 0xff) {

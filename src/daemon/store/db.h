@@ -89,6 +89,11 @@ char *db_json(json_t *take_json);
 
 /* Converts an SQLite result code into a negative errno and a message. */
 int db_failed(sqlite3 *db, const char *path, int rc, struct err *e);
+/*
+ * Returns the path of divvy.db for SQLITE_OPEN_NOFOLLOW, which also refuses links to the directory
+ * and its parents. The caller frees it.
+ */
+char *db_path_without_links(const char *dir);
 /* Run SQL without the statement cache: pragmas, BEGIN. db_number returns the first column. */
 int db_run(sqlite3 *db, const char *path, const char *sql, struct err *e);
 int db_number(sqlite3 *db, const char *path, const char *sql, int64_t *ret, struct err *e);

@@ -41,10 +41,10 @@ static int open_reader(const char *dir, bool immutable, struct store **ret, stru
     s->lock_fd = -1;
     s->dir = text_dup(dir);
     s->path = text_fmt("%s/divvy.db", dir);
-    auto_free char *uri = immutable ? immutable_uri(s->path) : NULL;
+    auto_free char *path = db_path_without_links(dir);
+    auto_free char *uri = immutable ? immutable_uri(path) : NULL;
     int flags = SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_NOFOLLOW;
-    int rc =
-        sqlite3_open_v2(uri ? uri : s->path, &s->db, uri ? flags | SQLITE_OPEN_URI : flags, NULL);
+    int rc = sqlite3_open_v2(uri ? uri : path, &s->db, uri ? flags | SQLITE_OPEN_URI : flags, NULL);
     if (rc != SQLITE_OK)
         return db_failed(s->db, s->path, rc, e);
     (void)sqlite3_extended_result_codes(s->db, 1);        /* cannot fail on an open handle */

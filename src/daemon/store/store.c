@@ -68,8 +68,9 @@ static void revoke_public_access(const char *database)
 static int open_database(struct store *s, struct err *e)
 {
     revoke_public_access(s->path);
+    auto_free char *path = db_path_without_links(s->dir);
     int rc = sqlite3_open_v2(
-        s->path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_NOFOLLOW, NULL);
+        path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_NOFOLLOW, NULL);
     if (rc != SQLITE_OK)
         return db_failed(s->db, s->path, rc, e);
     (void)sqlite3_extended_result_codes(s->db, 1); /* cannot fail on an open handle */

@@ -281,3 +281,18 @@ def test_a_restore_names_the_command_that_starts_a_personal_queue(box):
     divvy.run("stop")
     program, *words = shlex.split(divvy.json("backup", "restore", "--yes", copy)["start_command"])
     assert program == "divvy" and "Your personal queue has started" in divvy.run(*words).stdout
+
+
+def test_the_state_directory_can_be_a_link_to_another_disk(box, divvy):
+    held = divvy.submit(*HELD)
+    divvy.stop()
+    state_of(divvy).rename(box.folder / "disk")
+    state_of(divvy).symlink_to(box.folder / "disk")
+    divvy.start()
+    job = divvy.submit("--gpus", "1", "--", "true")
+    assert divvy.wait(job)["state"] == "completed"
+    assert [one["id"] for one in divvy.json("history")["jobs"]] == [job]
+    copy = create(divvy)
+    divvy.stop()
+    divvy.run("backup", "restore", "--yes", copy)
+    assert divvy.start().show(held)["state"] == "pending" and state_of(divvy).is_symlink()
