@@ -74,11 +74,40 @@ int name_check_user_account(const struct fairshare_report *tree, const char *use
     return r < 0 ? r : check(tree, false, account, e);
 }
 
+/* A user's name may consist of digits, and then takes precedence. */
+static bool parse_uid(const char *user, uid_t *ret)
+{
+    uint64_t uid = 0;
+    if (text_parse_u64(user, 0, UINT32_MAX - 1, "UID", &uid, NULL) < 0 || getpwnam(user))
+        return false;
+    *ret = (uid_t)uid;
+    return true;
+}
+
+bool name_filter_accept_uid(struct job_filter *f)
+{
+    if (!parse_uid(f->user, &f->uid))
+        return false;
+    f->has_uid = true;
+    f->user[0] = '\0';
+    return true;
+}
+
+/* The records of usage have only names. */
+static void note_name_of_uid(const char *user)
+{
+    uid_t uid = 0;
+    const struct passwd *entry = parse_uid(user, &uid) ? getpwuid(uid) : NULL;
+    if (entry)
+        subcommand_note("nothing is recorded under UID %s; try --user %s", user, entry->pw_name);
+}
+
 int subcommand_check_names(const struct session *s, struct client *c, const char *user,
                            const char *account)
 {
     struct err e = ERR_INIT;
     struct fairshare_report tree = { .rows = NULL };
+    note_name_of_uid(user);
     if ((!user[0] && !account[0]) || client_fairshare(c, &tree, NULL) < 0)
         return STATUS_OK;
     int r = name_check_user_account(&tree, user, account, &e);

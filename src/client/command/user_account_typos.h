@@ -14,4 +14,8 @@
 int name_check_user_account(const struct fairshare_report *tree, const char *user,
                             const char *account, struct err *e);
 
+struct job_filter;
+/* If the filter's user is a number and nobody's name, selects by that UID and returns true. */
+bool name_filter_accept_uid(struct job_filter *f);
+
 #endif

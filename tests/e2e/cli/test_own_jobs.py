@@ -1,4 +1,6 @@
 """Commands that find the caller's jobs without their IDs."""
+import os
+
 import pytest
 
 import harness
@@ -63,3 +65,16 @@ def test_wait_for_all_my_jobs(divvy):
     drawn = harness.on_terminal(["/bin/sh", "-c", f"{divvy.client} wait --mine; echo result=$?"], divvy.env,
                                 enough=ends_jobs_once_it_waits)
     assert "result=7" in drawn
+
+
+def test_a_uid_selects_its_users_jobs(divvy):
+    uid = os.getuid()
+    job = divvy.submit("--hold", "--", "true")
+    assert [one["id"] for one in divvy.json("queue", "--user", uid)["jobs"]] == [job]
+    assert "none was cancelled" in divvy.run("cancel", "--user", uid + 1).stderr
+    assert divvy.json("cancel", "--user", uid)["cancelled"] == [job]
+
+
+@pytest.mark.root
+def test_a_report_by_uid_names_the_user(divvy):
+    assert "try --user root" in divvy.run("usage", "--user", 0).stderr

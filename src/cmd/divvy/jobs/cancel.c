@@ -7,6 +7,7 @@
 #include "client/command/job_ids.h"
 #include "client/command/option_rows.h"
 #include "client/command/sweep_targets.h"
+#include "client/command/user_account_typos.h"
 
 #define CHUNK_MAX ((size_t)1000) /* divvyd's limit of jobs per request */
 
@@ -15,6 +16,7 @@ struct cancel_call {
     struct filter filter;
     const char *name; /* NULL: any */
     bool by_filter;
+    bool by_uid; /* unlike a name, a mistyped UID cannot be recognized */
     bool skipped_services;
     json_t *cancelled; /* job IDs */
     size_t count;      /* of jobs, with each task of an array */
@@ -87,6 +89,7 @@ static int find_jobs(const struct session *s, struct client *c, struct cancel_ca
     struct err e = ERR_INIT;
     int more = 1;
     filter_to_job_filter(&call->filter, &filter);
+    call->by_uid = name_filter_accept_uid(&filter);
     filter.states = filter_states_to_list(filter.states);
     filter.fold = true;
     while (more > 0) {
@@ -181,6 +184,15 @@ static void report_count(size_t n)
         subcommand_note("no job matches, so none was cancelled");
 }
 
+static bool reports_count(const struct session *s, const struct cancel_call *call)
+{
+    if (!call->by_filter && call->uncounted)
+        return false;
+    if (call->count > 1 || (call->by_uid && !call->count))
+        return true;
+    return s->screen.tty && (call->count || call->by_filter);
+}
+
 int subcommand_cancel(struct session *s, int argc, char **argv)
 {
     struct cancel_call call = { .by_filter = false };
@@ -205,8 +217,7 @@ int subcommand_cancel(struct session *s, int argc, char **argv)
         json_put(j, "cancelled", json_incref(cancelled));
         json_put_u64(j, "count", call.count);
         (void)subcommand_print_json(j); /* the exit status reports the jobs' failures */
-    } else if (c && (call.by_filter || !call.uncounted) &&
-               (call.count > 1 || (s->screen.tty && (call.count || call.by_filter)))) {
+    } else if (c && reports_count(s, &call)) {
         report_count(call.count);
     }
     if (c && !call.by_filter)

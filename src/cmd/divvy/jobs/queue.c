@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "client/command/job_filter.h"
+#include "client/command/user_account_typos.h"
 #include "client/command/own_jobs.h"
 #include "client/render/queue_view.h"
 #include "client/render/queue_summary.h"
@@ -226,6 +227,7 @@ int subcommand_queue(struct session *s, int argc, char **argv)
     parse_options(s, argc, argv, &call);
     uint32_t named = call.filter.states;
     filter_to_job_filter(&call.filter, &filter);
+    (void)name_filter_accept_uid(&filter); /* an empty list needs no explanation */
     filter.states = named && call.group ? named & call.group : named | call.group;
     if (named && !filter.states)
         return subcommand_usage_error(s, "--ended excludes every state given with --state");
