@@ -114,11 +114,18 @@ static int read_listed(const struct yaml_node *n, struct layout_rule *w, struct 
     return r;
 }
 
+#define SLICES_DISABLED "disabled"
+
 static int read_slices(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     struct layout_rule *w = place;
+    const char *word = NULL;
     int r = 0;
     (void)f; /* `place` is the whole rule */
+    if (n->kind == YAML_IS_SCALAR && yaml_node_text(n, &word, NULL) == 0)
+        w->disables_mig = text_same(word, SLICES_DISABLED);
+    if (w->disables_mig)
+        return 0;
     w->has_slices = true;
     if (n->kind == YAML_IS_SCALAR)
         return yaml_node_fail(
@@ -215,6 +222,9 @@ static int read_rule(const struct yaml_node *n, struct layout_rule *w, struct er
     int r = field_read_map(n, rule_fields, w, e);
     if (r < 0)
         return r;
+    if (w->disables_mig && (!w->has_mode || w->mode == MODE_SLICES))
+        return yaml_node_fail(yaml_node_get(n, "slices"), e,
+                              "a GPU without slices needs mode: auto, whole or shared");
     if (!w->has_mode && !w->has_slices)
         return yaml_node_fail(n, e, "this entry requests nothing; add slices:, or mode: whole");
     if (w->has_mode && !gpu_mode_allows_slices(w->mode) && w->piece_count)
@@ -346,12 +356,20 @@ static bool add_slice(struct text *t, const struct gpu *c, const struct slice *s
     return true;
 }
 
-/* Keeps `auto` and `shared`: jobs change a GPU's current MIG state, but not its mode. */
-static const char *exported_mode(const struct inventory_gpu *c, bool partitioned)
+/* Keeps `auto`: jobs change a GPU's MIG mode, but not its mode. The others follow the MIG mode. */
+static enum gpu_mode exported_mode(const struct inventory_gpu *c, bool partitioned)
 {
-    if (c->owners_known && (c->mode == MODE_AUTO || c->mode == MODE_SHARED))
-        return gpu_mode_name(c->mode);
-    return gpu_mode_name(partitioned ? MODE_SLICES : MODE_WHOLE);
+    if (c->owners_known && c->mode == MODE_AUTO)
+        return MODE_AUTO;
+    if (c->owners_known && c->mode == MODE_SHARED && !c->gpu.mig_now)
+        return MODE_SHARED;
+    return partitioned ? MODE_SLICES : MODE_WHOLE;
+}
+
+/* `mode: auto` alone would keep whatever MIG mode the GPU has when the file is applied. */
+static bool must_say_disabled(const struct inventory_gpu *c, bool partitioned)
+{
+    return !partitioned && c->gpu.mig_capable && exported_mode(c, partitioned) == MODE_AUTO;
 }
 
 /* Appends one line per slice, with its placement or its UUID. */
@@ -374,7 +392,9 @@ void layout_add_gpu(struct text *t, const struct inventory_gpu *c,
     bool partitioned = c->gpu.mig_now || how->with;
     text_addf(t, "  - card: %s # gpu%u, %s\n", c->gpu.uuid[0] ? c->gpu.uuid : c->gpu.bus_id,
               c->gpu.ordinal, gpu_model_short_name(&c->gpu.gpu_model));
-    text_addf(t, "    mode: %s\n", exported_mode(c, partitioned));
+    text_addf(t, "    mode: %s\n", gpu_mode_name(exported_mode(c, partitioned)));
+    if (must_say_disabled(c, partitioned))
+        text_add(t, "    slices: " SLICES_DISABLED "\n");
     if (!partitioned)
         return;
     add_lines(&slices, c, how, false);
@@ -407,7 +427,9 @@ json_t *layout_export_json(const struct inventory *inv)
         json_t *gpu = json_object();
         json_t *slices = json_array();
         json_put_text(gpu, "card", c->uuid[0] ? c->uuid : c->bus_id);
-        json_put_text(gpu, "mode", exported_mode(&inv->gpus[i], c->mig_now));
+        json_put_text(gpu, "mode", gpu_mode_name(exported_mode(&inv->gpus[i], c->mig_now)));
+        if (must_say_disabled(&inv->gpus[i], c->mig_now))
+            json_put_text(gpu, "slices", SLICES_DISABLED);
         for (size_t k = 0; k < c->slice_count; k++) {
             AUTO(text) struct text slice = TEXT_INIT;
             if (add_slice(&slice, c, &c->slices[k]))

@@ -135,7 +135,7 @@ bool layout_selector_matches(const struct layout_selector *selector, const struc
 
 int layout_rule_mig_mode(const struct layout_rule *w)
 {
-    if (w->has_mode && !gpu_mode_allows_slices(w->mode))
+    if (w->disables_mig || (w->has_mode && !gpu_mode_allows_slices(w->mode)))
         return 0;
     if (w->has_slices || (w->has_mode && w->mode == MODE_SLICES))
         return 1;

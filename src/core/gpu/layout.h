@@ -54,6 +54,7 @@ struct layout_rule {
     bool has_mode;
     enum gpu_mode mode; /* valid if has_mode */
     bool has_slices;    /* false: keep the existing slices */
+    bool disables_mig;  /* `slices: disabled`, which matters in mode auto */
     struct layout_slice *slices;
     size_t piece_count, piece_alloc;
     /* mig-parted's device filter: PCI IDs (device << 16 | vendor). Empty matches any GPU. */

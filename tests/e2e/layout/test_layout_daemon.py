@@ -575,3 +575,17 @@ def test_nvlink_peers_are_named_and_left_alone(box, divvy):
     done = apply(box, "cards:\n- {card: gpu0, slices: [7g.80gb]}\n", status=RESET)
     assert "NVLink" in done.stderr and f"gpu1 {peer}" in done.stderr
     assert slices(box) == before and modes(box)[0] == (False, False)
+
+
+@pytest.mark.parametrize("options", [[], ["--json"]])
+def test_an_export_restores_the_modes_and_disables_mig(box, divvy, options):
+    def state():
+        return [(gpu["mode"], gpu["mig_now"]) for gpu in divvy.json("gpus")["cards"]]
+    divvy.run("mode", "gpu1", "whole")
+    exported = divvy.run("layout", "export", *options).stdout
+    apply(box, LAB)
+    assert state() == [("slices", True), ("slices", True)]
+    apply(box, exported)
+    assert state() == [("auto", False), ("whole", False)]
+    assert layout(box, "plan", exported).returncode == 0
+    assert layout(box, "plan", "gpus:\n- {gpu: 0, mode: slices, slices: disabled}\n", check=False).returncode == INVALID
