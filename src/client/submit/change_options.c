@@ -385,6 +385,17 @@ static void put_first(const struct session *s, struct client *c, const struct jo
     }
 }
 
+/* divvyd puts a job first of all if an operator asks. Slurm never passes other users' jobs. */
+static const char *passed_jobs(const struct session *s, struct client *c)
+{
+    auto_json json_t *me = NULL;
+    bool is_operator = !s->cluster && client_get(c, "/v1/me", &me, NULL) == 0 &&
+                       json_is_true(json_object_get(me, "operator"));
+    return is_operator
+               ? " ahead of all waiting jobs; quotas and other users' reservations still apply"
+               : " ahead of your other waiting jobs";
+}
+
 int subcommand_change(struct session *s, int argc, char **argv)
 {
     struct change_call call = { .options = JOB_OPTIONS_INIT };
@@ -419,7 +430,7 @@ int subcommand_change(struct session *s, int argc, char **argv)
     if (status == STATUS_OK)
         job_ids_confirm(s, call.next ? "moved" : "changed",
                         call.jobs.sweep ? &call.jobs : &call.typed,
-                        call.next ? " ahead of the owner's other waiting jobs" : "");
+                        call.next ? passed_jobs(s, c) : "");
     if (c && s->json)
         (void)subcommand_print_json(answer); /* the exit status reports the jobs' failures */
     job_options_done(&call.options);

@@ -1,4 +1,6 @@
 """divvy change --next and scontrol top. tests/unit/core/sched/order has the scheduler's rules."""
+import shutil
+
 import pytest
 
 import harness
@@ -90,3 +92,11 @@ def test_users_and_an_operator_on_a_server_as_set_up(box):
         server.shell(f"divvy change {shorter} --next")
         assert "only first among your own" in server.shell(f"divvy change {shorter} --time 9h", "anna").stderr
         assert "next_of_all" not in server.divvy("show", shorter)
+
+
+@pytest.mark.root
+def test_the_answer_says_which_jobs_were_passed(divvy):
+    for uid, passed in (0, "all waiting jobs"), (2, "your other waiting jobs"):
+        job = divvy.submit("--hold", "--output", "/dev/null", *SLEEP, user=2, cwd="/")
+        login = [shutil.which("setpriv"), f"--reuid={uid}", f"--regid={uid}", "--clear-groups"]
+        assert f"ahead of {passed}" in harness.on_terminal([*login, divvy.client, "change", str(job), "--next"], divvy.env)
