@@ -253,7 +253,7 @@ static void why_start(const struct sched_explanation *x, struct now now, struct 
     bool later = x->expected_boot_us > now.boot_us;
     c.from_wall_us = later ? reason_timestamp(x->expected_boot_us, now) : now.wall_us;
     placement_add_text(&where, x->expected_placement);
-    text_fit(c.text, sizeof c.text, where.buf);
+    text_fit(c.text, sizeof c.text, where.len ? where.buf : "this server"); /* a job without GPUs */
     why_add_clause(v, "start", &c, now);
 }
 

@@ -70,11 +70,21 @@ static void add_group(struct text *t, uint32_t n, bool last, const char *of, con
                   n, of, whose ? " " : "", whose ? whose : "");
 }
 
+/* Whether the reason names a job that is planned to start on the same GPUs before this one. */
+static bool is_overtaken(const struct sched_explanation *x)
+{
+    for (size_t i = 0; i < x->reason.count; i++)
+        if (x->reason.clauses[i].code == REASON_JOB_BEFORE)
+            return true;
+    return false;
+}
+
 static void add_order(const struct sched_explanation *x, const struct ahead *a, struct why_view *v)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (!a->shown) {
-        why_view_add(v, "order", "first in line");
+        why_view_add(v, "order", "first in line%s",
+                     is_overtaken(x) ? ", but another job is planned to start before it" : "");
         return;
     }
     if (a->own)

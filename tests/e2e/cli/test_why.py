@@ -146,3 +146,11 @@ def test_a_job_that_ended_says_why_by_a_code_and_facts(divvy):
         assert told["reason"] == (f"cancelled by {ME}" if fact == by_me else None)
     gone = {job["id"]: job["reason_facts"] for job in divvy.json("history")["jobs"]}
     assert gone == {job: fact and [fact] for job, fact in facts.items() if job != held}
+
+
+def test_a_job_without_a_gpu_is_told_where_it_starts(box, machine):
+    box.divvy.configure("node: {cpus: 2}\ncards: {default: {pool: queue}}\n")
+    divvy = box.divvy.start()
+    first, second = (divvy.submit("--cpus", "2", "--time", "1h", "--", "sleep", "600") for _ in range(2))
+    divvy.wait_state(first, "running")
+    assert " on this server" in terms(divvy, second)["start"]

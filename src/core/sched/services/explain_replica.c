@@ -1,6 +1,7 @@
 /* Reasons that involve services. */
 #include <errno.h>
 
+#include "core/plan/predict_inventory.h"
 #include "core/sched/internal.h"
 #include "core/sched/services/replica_ram.h"
 
@@ -34,6 +35,27 @@ static bool all_gpus_are_open(const struct inventory *inv, const struct request 
     return true;
 }
 
+/* False if the end of every service would not help, as before a reboot that MIG needs. */
+static bool fits_on_idle_gpus(const struct inventory *inv, const struct request *r)
+{
+    AUTO(inventory) struct inventory idle = { .gpus = NULL };
+    if (r->kind == REQUEST_NOTHING)
+        return true;
+    simulate_copy_inventory(inv, &idle);
+    for (size_t i = 0; i < idle.gpu_count; i++) {
+        struct inventory_allocation *p;
+        for (size_t k = 0; (p = inventory_allocation(&idle.gpus[i], k)); k++)
+            p->holder.kind = HOLDER_NOBODY;
+    }
+    return place_count_tasks(&idle, r, &(struct place_rules){ .bans = NULL }) >= r->count;
+}
+
+static bool waits_for_services(struct sched *s, const struct inventory *inv, struct fit_query *q)
+{
+    return all_gpus_are_open(inv, &q->request) && replicas_lock_out(s, inv, q) &&
+           fits_on_idle_gpus(inv, &q->request);
+}
+
 void explain_add_services(struct sched *s, const struct inventory *inv, const struct entry *e,
                           struct now now, struct sched_explanation *x)
 {
@@ -44,8 +66,7 @@ void explain_add_services(struct sched *s, const struct inventory *inv, const st
     if (q->replica && is_confined(s, inv, q, now))
         reason_add(&x->reason, &(struct reason_clause){ .code = REASON_SERVICE_GPUS,
                                                         .max = replica_gpu_limit(s, inv) });
-    else if (x->why == WHY_NO_ROOM && !x->earliest_boot_us && all_gpus_are_open(inv, &q->request) &&
-             replicas_lock_out(s, inv, q))
+    else if (x->why == WHY_NO_ROOM && !x->earliest_boot_us && waits_for_services(s, inv, q))
         reason_add(&x->reason, &(struct reason_clause){ .code = REASON_BESIDE_REPLICAS });
 }
 

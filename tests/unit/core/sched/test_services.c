@@ -385,6 +385,17 @@ static void nothing_is_reserved_for_a_job_that_cannot_fit_beside_replicas(void *
     assert_says(3, "it does not fit beside the running services");
 }
 
+static void a_job_that_waits_for_a_reboot_does_not_blame_the_services(void **state)
+{
+    (void)state;
+    begin(2, 0);
+    inv.gpus[0].mig_needs_reboot = inv.gpus[1].mig_needs_reboot = true;
+    start_service("chat", 1, 1, ask_gpus(1));
+    submit(2, slice("1g.10gb"), CLOCK_HOUR);
+    assert_starts(1);
+    assert_null(strstr(why(2).text, "services"));
+}
+
 static void a_replica_is_not_preempted_whatever_its_qos(void **state)
 {
     (void)state;
@@ -842,6 +853,8 @@ int main(void)
         cmocka_unit_test_teardown(a_whole_gpu_job_gets_a_start_time_that_replicas_respect,
                                   end_server),
         cmocka_unit_test_teardown(nothing_is_reserved_for_a_job_that_cannot_fit_beside_replicas,
+                                  end_server),
+        cmocka_unit_test_teardown(a_job_that_waits_for_a_reboot_does_not_blame_the_services,
                                   end_server),
         cmocka_unit_test_teardown(a_replica_is_not_preempted_whatever_its_qos, end_server),
         cmocka_unit_test_teardown(only_limits_on_running_jobs_apply_to_replicas, end_server),
