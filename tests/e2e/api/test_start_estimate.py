@@ -65,3 +65,9 @@ def test_refusals(divvy):
     for options, cause in [(["--gpus", "9"], "9"), (["--hold"], "hold"), (["--wait"], "cannot be combined")]:
         done = harness.run(divvy.client, "submit", "--when", *options, env=divvy.env, check=False)
         assert done.returncode in (1, 2) and cause in done.stderr and not done.stdout
+
+
+def test_a_terminal_gets_the_estimate_without_the_begin_time(divvy):
+    drawn = harness.on_terminal([divvy.client, "submit", "--dry-run", "--begin", "now+2hours", "--gpus", "1"], divvy.env)
+    assert "Without --begin" in drawn and "would start now" in drawn
+    assert divvy.json("queue", "--all")["jobs"] == []

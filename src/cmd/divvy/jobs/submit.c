@@ -143,8 +143,8 @@ int subcommand_submit(struct session *s, int argc, char **argv)
     };
     subcommand_parse(s, &words, argc, argv, &call);
     if (call.when && (call.wait || call.batch || call.again.count))
-        return subcommand_usage_error(s,
-                                      "--when cannot be combined with --wait, --batch or --again");
+        return subcommand_usage_error(
+            s, "--when and --dry-run cannot be combined with --wait, --batch or --again");
     if (call.failed && !call.again.count)
         return subcommand_usage_error(
             s, "--failed needs an array or a batch file: divvy submit --again 41 --failed");

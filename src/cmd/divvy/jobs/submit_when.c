@@ -130,6 +130,23 @@ static int print_answer(const struct session *s, const struct job_spec *spec, js
     return subcommand_print_json(estimate);
 }
 
+/*
+ * divvyd estimates only jobs that may start now. A reader is told what is left out; a script
+ * would take the answer for the job's real start, and so still gets the refusal.
+ */
+static void leave_out_delays(struct job_spec *spec, struct text *ret_options)
+{
+    if (spec->begin_wall_us > clock_now().wall_us)
+        text_add(ret_options, "--begin");
+    if (spec->dependency)
+        text_addf(ret_options, "%s--dependency", ret_options->len ? " and " : "");
+    if (spec->hold)
+        text_addf(ret_options, "%s--hold", ret_options->len ? " and " : "");
+    spec->begin_wall_us = 0;
+    spec->hold = false;
+    spec->dependency = NULL;
+}
+
 int submit_when(const struct session *s, struct submission *submission)
 {
     static char program[] = "/bin/sh";
@@ -150,8 +167,15 @@ int submit_when(const struct session *s, struct submission *submission)
         return status;
     if (gpu_constraint_apply(c, &spec, &e) < 0)
         return subcommand_fail(s, &e);
-    auto_json json_t *body = job_spec_to_json(&spec, true);
+    AUTO(text) struct text delays = TEXT_INIT, heading = TEXT_INIT;
+    struct job_spec asked = spec; /* borrows its members */
+    if (s->screen.tty && !s->json)
+        leave_out_delays(&asked, &delays);
+    auto_json json_t *body = job_spec_to_json(&asked, true);
     if (client_post(c, "/v1/when", body, &estimate, &e) < 0)
         return subcommand_fail(s, &e);
-    return print_answer(s, &spec, estimate);
+    if (delays.len)
+        text_addf(&heading, "Without %s, which this estimate ignores:\n", delays.buf);
+    status = subcommand_print(&heading);
+    return status == STATUS_OK ? print_answer(s, &spec, estimate) : status;
 }
