@@ -100,6 +100,8 @@ static int forward(const struct user_site *site, struct http_call *c, struct err
 {
     AUTO_PTR(client_close) struct client *daemon = NULL;
     const char *body = c->body.len && text_same(c->method, "POST") ? c->body.buf : NULL;
+    if (site->cluster && !text_same(c->method, "GET")) /* the ID would name a local job */
+        return err_set(e, -EPERM, "the page of several servers is read-only");
     if (!access_allows_route(c->method, c->target))
         return err_set(e, -EPERM, "the page can only read, and cancel, hold or release jobs");
     int status = client_open(site->root, &daemon, e);

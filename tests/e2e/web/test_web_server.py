@@ -50,6 +50,13 @@ def test_the_page_reads_and_controls_jobs_but_cannot_run_code(divvy, page):
     assert page.get("/v1/status").status == 200
 
 
+def test_the_page_of_other_servers_cannot_cancel_a_local_job(divvy):
+    job = held_job(divvy)
+    with WebProcess(divvy, "--port", 0, before=("--host", "gpu01.invalid")) as page:
+        assert page.log_in().request("POST", f"/v1/jobs/{job}/cancel").status == 403
+    assert divvy.show(job)["state"] == "pending"
+
+
 def test_other_sites_are_refused(divvy, page):
     job = held_job(divvy)
     for method, path in ("GET", "/v1/jobs"), ("POST", f"/v1/jobs/{job}/cancel"), ("DELETE", "/v1/leases/1"):
