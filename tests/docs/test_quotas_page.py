@@ -15,13 +15,13 @@ COLLEAGUE = 61002
 SLEEP = ("--chdir", "/", "--output", "/dev/null", "--", "sleep", "600")
 
 
-def start(box, gpus, words, anna=os.getuid(), ben=COLLEAGUE):
+def start(box, gpus, words, anna=os.getuid(), ben=COLLEAGUE, name="anna"):
     """Adds the page's block with these words to the initial configuration."""
     page = (harness.SOURCE / "docs/admin/quotas.md").read_text()
     (block,) = [block for block in re.findall(r"```yaml\n(.*?)```", page, re.DOTALL) if words in block]
     box.machine.up(gpus)
     directory = Directory(box)
-    directory.write("passwd", anna=anna, ben=ben)
+    directory.write("passwd", **{name: anna}, ben=ben)
     directory.write("group", **{"vision-lab": os.getgid()})
     initial = box.divvy.run("setup", "--share", "--print-config").stdout.replace("pool: off", "pool: queue")
     box.divvy.configure(f"{initial}node: {{cpus: 64, memory: 512G}}\n{block}")
@@ -86,3 +86,9 @@ def test_no_choice_of_account_avoids_a_limit(box, words, account, refusal):
     divvy = start(box, "rtx4090", words, anna=COLLEAGUE, ben=os.getuid())
     refused = divvy.run("submit", "--account", account, "--time", "9h", *SLEEP, user=COLLEAGUE, check=False)
     assert refused.returncode and refusal in refused.stderr
+
+
+def test_the_deadline_qos_takes_a_job_with_two_gpus(box):
+    divvy = start(box, "rtx4090:6", "deadline:", name="alice")
+    for qos in "normal", "deadline":
+        divvy.wait_state(divvy.submit("--gpus", "2", "--qos", qos, "--time", "1h", *SLEEP), "running")
