@@ -39,7 +39,7 @@ def test_units_run_the_moved_programs(box):
     assert f'ExecStart="{prefix}/sbin/divvyd"' in lines
     assert f'ExecStopPost=-"{prefix}/libexec/divvy/divvy-supervise" --unlimit /var/lib/divvy/jobs/%i' in lines
     assert "ExecStartPre=-+/usr/bin/nvidia-modprobe -c 0 -u" in lines
-    assert [line for line in lines if line.startswith("Exec") and "/divvy" in line and prefix not in line] == []
+    assert [line for line in lines if line.startswith("Exec") and "/divvy" in line.replace("/var/lib/divvy", "") and prefix not in line] == []
 
 
 @pytest.mark.root
