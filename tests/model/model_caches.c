@@ -289,8 +289,17 @@ static void caches_change_no_decision(void **state)
     assert_true(seen.backfills && seen.preemptions && seen.representatives);
 }
 
+/* On this server, a long job that a limit keeps waiting would fit as a preemptor, without victims. */
+static void no_job_is_stopped_only_for_a_claim(void **state)
+{
+    (void)state;
+    auto_free char *log = run_server(UINT64_C(11192312263502223809), false);
+    assert_non_null(strstr(log, "is preempted"));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(caches_change_no_decision) };
+    const struct CMUnitTest tests[] = { cmocka_unit_test(caches_change_no_decision),
+                                        cmocka_unit_test(no_job_is_stopped_only_for_a_claim) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -381,6 +381,18 @@ static bool fits(struct sched *s, const struct inventory *inv, const struct entr
     return true;
 }
 
+/* The rules on long jobs allow a preemptor more, so a job may need its claim but no victim. */
+static bool needs_no_victim(struct sched *s, const struct inventory *inv, const struct entry *e,
+                            struct now now)
+{
+    if (fits(s, inv, e, now))
+        return true;
+    s->claim = entries_get(&s->entries, e->id);
+    bool fits_with_claim = fits(s, inv, e, now);
+    s->claim = NULL;
+    return fits_with_claim;
+}
+
 /* ---- exact search ---- */
 
 /* Returns the most that the leaf may lose while its relative holding stays at least `after`. */
@@ -503,7 +515,7 @@ static bool choose(struct sched *s, const struct inventory *inv, const struct en
 {
     list_candidates(s, e, need_ppm, c);
     return all_are_enough(s, inv, e, c, now) &&
-           !fits(s, inv, e, now) && /* otherwise it only needs to wait */
+           !needs_no_victim(s, inv, e, now) && /* otherwise it only needs to wait */
            choose_fewest(s, inv, e, need_ppm, now, c);
 }
 
@@ -594,7 +606,8 @@ bool preempt_would_start(struct sched *s, const struct inventory *inv, const str
     update_holdings(s);
     list_candidates(s, e, need_ppm(inv, e), &c);
     /* What is being freed for another preemptor is not available. */
-    bool starts = all_are_enough(s, inv, e, &c, now) && (s->claim || !fits(s, inv, e, now));
+    bool starts =
+        all_are_enough(s, inv, e, &c, now) && (s->claim || !needs_no_victim(s, inv, e, now));
     free(c.list);
     return starts;
 }
