@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "core/gpu/gpu_address.h"
+#include "core/plan/mig_occupancy.h"
 #include "core/sharing/usage_attribution.h"
 #include "kubernetes/transport/node_object.h"
 #include "kubernetes/device-plugin/replicas.h"
@@ -54,6 +55,21 @@ static uint32_t compute_pid(const struct inventory_gpu *c, const struct slice *s
     return 0;
 }
 
+/* Numbers the placements of all profiles. No known model has half as many as there are bits. */
+static uint64_t overlapping_placements(const struct gpu_model *model, const struct slice *s)
+{
+    struct occupancy own = { 0 };
+    uint64_t overlaps = 0, bit = 1;
+    occupancy_add_units(&own, s->start, s->units);
+    for (uint32_t i = 0; i < model->profile_count; i++) {
+        const struct profile *p = &model->profiles[i];
+        for (uint32_t k = 0; k < p->start_count; k++, bit <<= 1)
+            if (occupancy_mask(p, p->starts[k]) & own.units)
+                overlaps |= bit;
+    }
+    return overlaps;
+}
+
 /* Skips a compute instance that shares its GPU instance: NVIDIA has no resource name for it. */
 static void add_slice(struct devices *d, const struct device *parent, const struct inventory_gpu *c,
                       size_t index)
@@ -67,6 +83,8 @@ static void add_slice(struct devices *d, const struct device *parent, const stru
     address_add_text(&address, &c->gpu, s);
     slice_add_profile(&profile, &c->gpu, s);
     x->slice = true;
+    x->overlaps = overlapping_placements(&c->gpu.gpu_model, s);
+    x->held = c->slices[index].holder.kind != HOLDER_NOBODY;
     text_fit(x->id, sizeof x->id, s->uuid);
     text_fit(x->address, sizeof x->address, address.buf);
     text_fit(x->kind, sizeof x->kind, profile.buf);

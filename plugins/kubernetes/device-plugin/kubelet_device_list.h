@@ -42,7 +42,9 @@ struct device {
     uint32_t replicas;               /* with time-slicing (replicas.h); 0: exclusive */
     uint32_t ordinal;                /* of its GPU */
     struct device_mps mps;
+    uint64_t overlaps; /* a bit for each placement on its GPU that shares memory with this slice */
     bool slice;
+    bool held;        /* divvyd knows a holder of this slice */
     bool shim;        /* new containers on this share get the CUDA shim */
     bool share;       /* a share of a shared GPU (gpu_shares.h) */
     bool healthy;     /* new pods may get it, as far as the GPU is concerned */

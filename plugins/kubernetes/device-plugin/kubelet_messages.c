@@ -320,6 +320,43 @@ struct choice {
     bool taken;
 };
 
+/* For each device of `d`, how many of its IDs can still be chosen. Caller frees. */
+static size_t *count_unused(const struct devices *d, const struct choice *all, size_t count)
+{
+    size_t *unused = mem_new((d->count + 1) * sizeof *unused);
+    for (size_t i = 0; i < count; i++)
+        if (all[i].device && !all[i].taken)
+            unused[all[i].device - d->list]++;
+    return unused;
+}
+
+/* For the requested resource, the kubelet's list is more recent than divvyd's leases. */
+static bool is_busy(const struct device *x, const char *requested, size_t unused)
+{
+    if (!text_same(x->resource, requested))
+        return x->held || x->given_us;
+    return unused < (x->replicas ? x->replicas : 1);
+}
+
+/* The placements that a pod on `x` rules out, beyond those that other pods on its GPU do. */
+static int lost_placements(const struct devices *d, const size_t *unused, const struct device *x)
+{
+    uint64_t lost = x->overlaps;
+    for (size_t i = 0; lost && i < d->count; i++)
+        if (text_same(d->list[i].gpu, x->gpu) && is_busy(&d->list[i], x->resource, unused[i]))
+            lost &= ~d->list[i].overlaps;
+    return __builtin_popcountll(lost);
+}
+
+/* Decides between choices of equal cost, as core/plan/place.h does for jobs. */
+static bool leaves_more_room(const struct devices *d, const size_t *unused, const struct choice *a,
+                             const struct choice *b)
+{
+    if (!b || !a->device || !b->device)
+        return false;
+    return lost_placements(d, unused, a->device) < lost_placements(d, unused, b->device);
+}
+
 /* A container's shares stay on one GPU: the fullest that has them all, or else the emptiest. */
 static size_t share_cost(size_t taken_there, size_t free_there, size_t wanted, size_t count)
 {
@@ -359,13 +396,17 @@ static size_t cost(const struct choice *all, size_t count, const struct choice *
     return apart * 1000000 + (near < wanted ? 100000 : 0) + alone;
 }
 
-static struct choice *cheapest(struct choice *all, size_t count, size_t wanted, bool spread)
+static struct choice *cheapest(const struct devices *d, struct choice *all, size_t count,
+                               size_t wanted, bool spread)
 {
+    auto_free size_t *unused = count_unused(d, all, count);
     struct choice *best = NULL;
     size_t least = SIZE_MAX;
     for (size_t i = 0; i < count; i++) {
-        size_t c = all[i].taken ? SIZE_MAX : cost(all, count, &all[i], wanted, spread);
-        if (c < least) {
+        if (all[i].taken)
+            continue;
+        size_t c = cost(all, count, &all[i], wanted, spread);
+        if (c < least || (c == least && leaves_more_room(d, unused, &all[i], best))) {
             least = c;
             best = &all[i];
         }
@@ -380,15 +421,13 @@ static struct choice *cheapest(struct choice *all, size_t count, size_t wanted, 
 static struct choice *next_replica(const struct devices *d, struct choice *all, size_t count,
                                    size_t wanted, bool packed)
 {
-    auto_free size_t *unused = mem_new((d->count + 1) * sizeof *unused);
+    auto_free size_t *unused = count_unused(d, all, count);
     const struct device *chosen = NULL;
     struct choice *best = NULL;
     size_t least = SIZE_MAX;
     for (size_t i = 0; i < count; i++)
         if (all[i].device && all[i].taken)
             chosen = all[i].device;
-        else if (all[i].device)
-            unused[all[i].device - d->list]++;
     for (size_t i = 0; i < count; i++) {
         const struct device *x = all[i].device;
         if (!x || all[i].taken)
@@ -396,7 +435,7 @@ static struct choice *next_replica(const struct devices *d, struct choice *all, 
         size_t n = unused[x - d->list], c = packed ? n : count - n;
         if (x->mps.replicas && (chosen ? x != chosen : n < wanted))
             c += count + 1;
-        if (c < least) {
+        if (c < least || (c == least && leaves_more_room(d, unused, &all[i], best))) {
             least = c;
             best = &all[i];
         }
@@ -426,7 +465,7 @@ static void prefer(const struct devices *d, const Kubelet__Preference *p, const 
     while (ret->n_ids < wanted) {
         struct choice *best = replicated
                                   ? next_replica(d, all, count, wanted, s->time_slicing.packed)
-                                  : cheapest(all, count, wanted, s->spread);
+                                  : cheapest(d, all, count, wanted, s->spread);
         if (!best)
             break;
         best->taken = true;

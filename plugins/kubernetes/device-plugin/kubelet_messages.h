@@ -32,7 +32,9 @@ int message_allocate(const void *request, size_t len, struct devices *d, const s
 
 /*
  * GetPreferredAllocation. Prefers slices on GPUs that are already in use, so that others stay free
- * (or on the least used GPUs, with `spread`), and whole GPUs on one NUMA node. -EPROTO.
+ * (or on the least used GPUs, with `spread`), and whole GPUs on one NUMA node. Among equal slices,
+ * it prefers the one that rules out the fewest placements, so that large slices stay possible.
+ * -EPROTO.
  */
 int message_preferred(const void *request, size_t len, const struct devices *d,
                       const struct settings *s, struct text *ret, struct err *e);

@@ -25,6 +25,7 @@
 #include "kubernetes/device-plugin/gpu_shares.h"
 #include "base/parse/json_fields.h"
 #include "core/proto/gpu_json.h"
+#include "lib/gpu_models.h"
 
 #define SMALL "nvidia.com/mig-1g.10gb"
 
@@ -525,6 +526,51 @@ static void test_slices_fill_a_gpu_and_gpus_stay_together(void **state)
     prefers(&d, whole, 3, NULL, 9, "GPU-3 GPU-4 GPU-5");
 }
 
+/* An A100 with seven small slices, whose IDs are their positions. */
+static struct devices seven_slices(void)
+{
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
+    struct devices d;
+    c->pool = POOL_KUBERNETES;
+    for (unsigned start = 0; start < 7; start++)
+        (void)gpu_cut(c, "1g.10gb", start, 0);
+    devices_from_inventory(&inv, &d);
+    for (unsigned start = 0; start < 7; start++) {
+        (void)snprintf(d.list[start].id, sizeof d.list[start].id, "%u", start);
+        text_fit(d.list[start].resource, sizeof d.list[start].resource, SMALL);
+    }
+    return d;
+}
+
+static void test_slices_are_chosen_so_that_large_ones_stay_possible(void **state)
+{
+    (void)state;
+    AUTO(devices) struct devices d = seven_slices();
+    char *ids[7];
+    for (size_t i = 0; i < 7; i++)
+        ids[i] = d.list[i].id;
+    prefers(&d, ids, 7, NULL, 3, "6 4 5");
+    prefers(&d, ids + 1, 6, NULL, 3, "1 2 3"); /* a pod at 0 has already split the first half */
+    text_fit(d.list[0].resource, sizeof d.list[0].resource, SMALL ".me");
+    prefers(&d, ids + 1, 6, NULL, 1, "6");
+    d.list[0].held = true;
+    prefers(&d, ids + 1, 6, NULL, 1, "1");
+}
+
+static void test_replicas_also_leave_large_slices_possible(void **state)
+{
+    (void)state;
+    AUTO(devices) struct devices d = seven_slices();
+    char names[14][8], *ids[14];
+    for (unsigned i = 0; i < 14; i++) {
+        d.list[i / 2].replicas = 2;
+        (void)snprintf(names[i], sizeof names[i], "%u::%u", i / 2, i % 2);
+        ids[i] = names[i];
+    }
+    prefers(&d, ids, 14, NULL, 1, "6::0");
+}
+
 /* ---- pods and leases ---- */
 
 static struct pod_leases lease(const char *id)
@@ -732,6 +778,8 @@ int main(void)
         cmocka_unit_test(test_a_container_gets_cdi_names),
         cmocka_unit_test(test_older_ways_to_name_devices_work),
         cmocka_unit_test(test_slices_fill_a_gpu_and_gpus_stay_together),
+        cmocka_unit_test(test_slices_are_chosen_so_that_large_ones_stay_possible),
+        cmocka_unit_test(test_replicas_also_leave_large_slices_possible),
         cmocka_unit_test(test_a_pod_gets_a_lease_once),
         cmocka_unit_test(test_a_lease_ends_after_its_pod_and_processes),
         cmocka_unit_test(test_the_next_pod_waits_for_the_lease_of_the_last),
