@@ -16,6 +16,7 @@
 #include "client/command/cluster_view.h"
 #include "client/command/libexec.h"
 #include "client/rpc/personal_queue.h"
+#include "cmd/divvy/admin/waiting_layout.h"
 #include "config/divvyd_config.h"
 #include "core/service/service_view.h"
 #include "doctor/kubernetes/gather.h"
@@ -273,8 +274,10 @@ void doctor_checks_run(const struct session *s, struct facts *f, struct findings
     if (inventory_of(f)->gpu_count) /* a driver that lists no GPU has its own finding */
         check_slurm(driver_root, f, found);
     check_kubernetes(root, driver_root, f, found);
-    if (f->daemon == FACT_YES)
+    if (f->daemon == FACT_YES) {
+        waiting_layout_check(s, &f->managed, found);
         check_services(s, found);
+    }
     check_superseded_queue(s, found);
     findings_finalize(found, f->root);
 }

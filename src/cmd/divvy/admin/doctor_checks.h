@@ -4,6 +4,7 @@
  *     divvyd --check           if divvy.yaml exists
  *     divvy slurm check        if slurm.conf lists this node, and Slurm uses Divvy
  *     divvy kubernetes check   if a GPU is in pool kubernetes
+ *     divvy layout status      if divvyd runs
  *     divvy service list       if divvyd runs
  *
  * What `divvy health` shows is among the facts, and has rules in doctor/rules. Those rules run

@@ -3,6 +3,7 @@
 
 #include "base/cleanup.h"
 #include "client/command/option_rows.h"
+#include "cmd/divvy/admin/waiting_layout.h"
 #include "cmd/divvy/gpus/gpu_inventory.h"
 #include "client/render/doctor_view.h"
 #include "doctor/kubernetes/gather.h"
@@ -10,8 +11,8 @@
 static const char doc[] =
     "Commands for a Kubernetes node.\v  check    find out why pods on this node cannot use its "
     "GPUs\n\ncheck examines the GPUs, the container runtime and its CDI settings, the device "
-    "plugins on this node and, with kubectl, the node's labels and the cluster's feature gates and "
-    "quotas. "
+    "plugins on this node and, with kubectl, the node's labels and the cluster's feature gates, "
+    "quotas and pending pods. "
     "Each finding includes the lines or commands that fix it.\n\nExit status of check: 0 nothing "
     "found or only advice, 10 other findings.";
 
@@ -29,9 +30,8 @@ int subcommand_kubernetes(struct session *s, int argc, char **argv)
           OPTION_TEXT(&place.node) },
         { "input", 'i', "FILE",
           "without kubectl, as in a pod: a file with the output of 'kubectl get node NAME -o "
-          "json', "
-          "then of 'kubectl get --raw /metrics' and 'kubectl get resourcequotas -A -o json'; - is "
-          "standard input",
+          "json', then of the other commands that docs/admin/kubernetes.md lists; - is standard "
+          "input",
           OPTION_TEXT(&place.input) },
         { 0 },
     };
@@ -49,6 +49,7 @@ int subcommand_kubernetes(struct session *s, int argc, char **argv)
     int status = gpu_inventory_get(s, &site.inv);
     if (status != STATUS_OK)
         return status;
+    waiting_layout_check(s, &site.inv, &found);
     kubelet_check(&site, &found);
     if (s->json) {
         json_t *j = json_object();

@@ -145,6 +145,9 @@ int layout_apply_via_daemon(struct layout_work *w, struct session *s,
     if (status != STATUS_OK)
         return status;
     w->sets_modes = layout_count_mode_changes(w) > 0;
+    if (call->wait && layout_work_worst_verdict(w) == LAYOUT_BUSY)
+        subcommand_note("the change waits even if you interrupt this command; to cancel it: divvy "
+                        "layout stop");
     auto_json json_t *body = request_json(w, call);
     AUTO_PTR(layout_view_free) struct layout_view *change = NULL;
     if (layout_request_post(c, body, &change, &e) < 0)
