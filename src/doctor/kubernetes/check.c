@@ -29,6 +29,7 @@ void kubelet_node_done(struct kubelet_node *s)
     free(s->version);
     free(s->gates);
     free(s->quotas);
+    free(s->listing);
     free(s->mig_strategy);
     inventory_done(&s->inv);
     strv_free(s->unseen);
@@ -374,7 +375,8 @@ kubelet_rule *const kubelet_node_rules[] = { no_gpus,
 void kubelet_check(const struct kubelet_node *s, struct findings *ret)
 {
     kubelet_rule *const *const lists[] = { kubelet_node_rules, kubelet_cluster_rules,
-                                           kubelet_offer_rules, kubelet_quota_rules };
+                                           kubelet_offer_rules, kubelet_pod_rules,
+                                           kubelet_quota_rules };
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         for (kubelet_rule *const *rule = lists[i]; *rule; rule++)
             (*rule)(s, ret);

@@ -40,6 +40,11 @@ struct kubelet_node {
     char *version;         /* kubelet version: "v1.34.3" */
     char *gates;           /* the API server's feature gates, in Prometheus format */
     char *quotas;          /* begins with the ResourceQuotas of all namespaces, as JSON */
+    /*
+     * Lines of kubectl's columns: "Node ALLOCATABLE" for each node of the cluster, and
+     * "Pod NAMESPACE NAME LIMITS" for each pod that has no node.
+     */
+    char *listing;
     struct inventory inv;
     char **unseen; /* descriptions of the facts that could not be collected */
 };

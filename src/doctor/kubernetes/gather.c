@@ -307,18 +307,21 @@ static size_t count_nodes(const char *selector, char *kubeconfig)
 }
 
 /* NULL if kubectl fails. The list can be longer than the output that subprocess_run keeps. */
-static char *list_quotas(char *kubeconfig)
+static char *list_all(const char *kind, const char *selector, const char *output, char *kubeconfig)
 {
     char *command[] = { (char *)"kubectl",
                         (char *)"--request-timeout=5s",
                         (char *)"get",
-                        (char *)"resourcequotas",
+                        (char *)kind,
                         (char *)"--all-namespaces",
-                        (char *)"--output=json",
+                        (char *)"--field-selector",
+                        (char *)selector,
+                        (char *)"--output",
+                        (char *)output,
                         kubeconfig,
                         NULL };
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
-    auto_close int fd = memfd_create("quotas", MFD_CLOEXEC);
+    auto_close int fd = memfd_create("list", MFD_CLOEXEC);
     struct subprocess r = {
         .argv = command, .limit_us = TIMEOUT_US, .tied = true, .swept = true, .stdout_fd = &fd
     };
@@ -328,6 +331,18 @@ static char *list_quotas(char *kubeconfig)
     auto_free char *path = text_fmt("/proc/self/fd/%d", fd);
     char *text = NULL;
     return file_read(AT_FDCWD, path, INPUT_MAX, &text, NULL, NULL) < 0 ? NULL : text;
+}
+
+/* Columns, because thousands of pods would be too large as JSON. NULL if kubectl fails. */
+static char *list_nodes_and_pending_pods(char *kubeconfig)
+{
+    auto_free char *pods = list_all(
+        "pods", "spec.nodeName=,status.phase=Pending",
+        "custom-columns=:.kind,:.metadata.namespace,:.metadata.name,:..limits", kubeconfig);
+    auto_free char *nodes =
+        pods ? list_all("nodes", "", "custom-columns=:.kind,:.status.allocatable", kubeconfig)
+             : NULL;
+    return nodes ? text_fmt("%s\n%s", nodes, pods) : NULL;
 }
 
 static void query_cluster(struct kubelet_node *s)
@@ -368,7 +383,8 @@ static void query_cluster(struct kubelet_node *s)
                           count_nodes("!divvy/plugin,nvidia.com/gpu.deploy.device-plugin=divvy",
                                       file ? with : NULL);
     s->gates = s->driver ? run_for_output(gates) : NULL;
-    s->quotas = list_quotas(file ? with : NULL);
+    s->quotas = list_all("resourcequotas", "", "json", file ? with : NULL);
+    s->listing = s->plugin ? list_nodes_and_pending_pods(file ? with : NULL) : NULL;
 }
 
 static int read_cluster(const char *input, struct kubelet_node *s, struct err *e)
@@ -397,6 +413,7 @@ static int read_cluster(const char *input, struct kubelet_node *s, struct err *e
     s->allocatable = json_dumps(allocatable, 0);
     s->gates = text_dup(strstr(text + end.position, "kubernetes_feature_enabled"));
     s->quotas = text_dup(strstr(text + end.position, "\n{")); /* no metric begins like that */
+    s->listing = text_dup(strstr(text + end.position, "\nNode "));
     return 0;
 }
 
@@ -448,6 +465,8 @@ int kubelet_node_gather(const struct kubelet_options *place, struct kubelet_node
         strv_add(&ret->unseen, "the feature gates, which 'kubectl get --raw /metrics' lists");
     if (ret->labels && !ret->quotas)
         strv_add(&ret->unseen, "the quotas, which 'kubectl get resourcequotas -A -o json' lists");
+    if (ret->plugin && ret->labels && !ret->listing)
+        strv_add(&ret->unseen, "the pending pods; docs/admin/kubernetes.md shows how to list them");
     if (!ret->runtime_config)
         strv_add(&ret->unseen, "the settings of the container runtime; root may read them");
     if (!ret->labels) {

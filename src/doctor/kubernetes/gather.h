@@ -5,7 +5,7 @@
  *     r = kubelet_node_gather(&(struct kubelet_options){ .dir = "/var/lib/kubelet" }, &s, e);
  *
  * It reads files and the process list, and runs the container runtime and kubectl to get the
- * runtime's settings, the node object and the quotas. It changes nothing. Facts that cannot be
+ * runtime's settings, the nodes, the pending pods and the quotas. It changes nothing. Facts that cannot be
  * collected stay unknown. The caller fills in the GPUs (`inv`).
  */
 #ifndef DIVVY_DOCTOR_KUBERNETES_GATHER_H
@@ -19,7 +19,7 @@ struct kubelet_options {
     const char *root; /* Divvy's root directory; NULL: "/" */
     /*
      * Read instead of running kubectl: the node as JSON, then the API server's metrics and the list
-     * of ResourceQuotas as JSON, in either order. "-": stdin
+     * of ResourceQuotas as JSON, in either order, then the `listing` of check.h. "-": stdin
      */
     const char *input;
 };

@@ -11,6 +11,7 @@ typedef void kubelet_rule(const struct kubelet_node *s, struct findings *ret);
 extern kubelet_rule *const kubelet_node_rules[]; /* all are NULL-terminated */
 extern kubelet_rule *const kubelet_cluster_rules[];
 extern kubelet_rule *const kubelet_offer_rules[];
+extern kubelet_rule *const kubelet_pod_rules[];
 extern kubelet_rule *const kubelet_quota_rules[];
 
 /* Adds a finding with its ID, severity and title. The caller adds the cause and the commands. */

@@ -77,3 +77,32 @@ def test_quotas_come_from_the_input_or_from_kubectl(box, check):
         finding = check("divvy-dra-driver", *options)["quota-escaped"]
         assert "divvy-mig-7g.80gb" in finding["why"]
         assert finding["next"] == ["kubectl -n vision describe resourcequotas"]
+
+
+def test_a_pending_pod_is_reported_if_no_node_advertises_its_profile(box, check):
+    nodes = (
+        "Node   map[cpu:2 nvidia.com/mig-1g.10gb:7 nvidia.com/mig-3g.40gb:0]\n"
+        "Node   map[cpu:2 nvidia.com/mig-2g.20gb:3]\n"
+    )
+    pods = (
+        "Pod   ml   queued   map[nvidia.com/mig-2g.20gb:1]\n"
+        "Pod   ml   plain    <none>\n"
+        "Pod   ml   zero     map[example.com/nic:1 nvidia.com/gpu:0]\n"
+        "Pod   ml\n"
+        "Pod   ml   train    map[cpu:1],map[cpu:1 nvidia.com/mig-3g.40gb:1]\n"
+    )
+    (box.folder / "nodes").write_text(nodes)
+    (box.folder / "pods").write_text(pods)
+    (box.folder / "kubectl").write_text(
+        f"#!/bin/sh\ncase $3 in nodes | pods) cat '{box.folder}'/$3;; *) printf 'v1.35.0\\n{{}}';; esac\n"
+    )
+    (box.folder / "kubectl").chmod(0o755)
+    (box.folder / "input").write_text(f"{json.dumps(NODE)}\n{nodes}\n{pods}")
+    for options in ("--input", box.folder / "input"), ():
+        finding = check("divvy-device-plugin", *options)["not-advertised"]
+        assert finding["advice"] and "ml/train waits for nvidia.com/mig-3g.40gb" in finding["what"]
+        assert "nvidia.com/mig-1g.10gb, nvidia.com/mig-2g.20gb." in finding["why"]
+    assert "not-advertised" not in check("divvy-device-plugin", CUT_AFTER="60")
+    assert "not-advertised" not in check("divvy-dra-driver")
+    (box.folder / "pods").write_text(pods.replace("3g.40gb", "1g.10gb"))
+    assert "not-advertised" not in check("divvy-device-plugin")
