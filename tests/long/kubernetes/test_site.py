@@ -13,6 +13,7 @@ from cluster import GATES, NODE, Cluster, has_claims, has_names_under_dra, hiera
 from k8s_site import GPU, KUBELET_ROOT, MEDIUM, SMALL, Site, guide_block
 
 pytestmark = pytest.mark.skipif("DIVVY_IMAGE" not in os.environ, reason="tests/long/kubernetes starts this")
+BUSY = 13  # divvy's exit status
 
 
 @pytest.fixture(scope="module")
@@ -102,8 +103,10 @@ def assert_within_memory_limit(site, capsys):
 
 
 def test_ten_repartitions_under_load_lose_no_pod(site, capsys):
-    # The guide's own layout would wait for the long pod on a 2g.20gb.
-    before, after = guide_block("--wait --yes /dev/stdin").split("{1g.10gb: 7}")
+    # The long pod on a 2g.20gb is in the way of the guide's own layout.
+    command = guide_block("{1g.10gb: 7}}]' > node.yaml")
+    assert "default/on-slice" in site.shell(command, status=BUSY)
+    before, after = command.replace("--yes", "--wait --yes").split("{1g.10gb: 7}")
     for small, medium in [(5, 1), (3, 2)] * 5:
         site.shell(f"{before}{{1g.10gb: {small}, 2g.20gb: {medium}}}{after}", meanwhile=site.keep_busy)
         site.cluster.wait(lambda: site.keep_busy() or site.node()["status"]["allocatable"][SMALL] == str(small),
