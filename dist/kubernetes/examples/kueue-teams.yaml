@@ -2,8 +2,8 @@
 # Each team has the slices of one GPU and one whole GPU, and borrows what the other leaves idle.
 # Kueue must run with kueue-config.yaml.
 #
-# Kueue stops the Jobs that already run in these namespaces. Apply this file with the commands on
-# that page, which wait for them.
+# The quotas of each resource must add up to what the nodes offer. Kueue sends every new Job and
+# pod to the LocalQueue that is named `default`.
 apiVersion: kueue.x-k8s.io/v1beta2
 kind: ResourceFlavor
 metadata: {name: gpus}
@@ -23,13 +23,12 @@ spec:
     matchLabels: {kubernetes.io/metadata.name: team-a}
   preemption: {reclaimWithinCohort: Any, withinClusterQueue: LowerPriority}
   resourceGroups:
-  - coveredResources: [divvy/mig-compute, divvy/mig-memory, nvidia.com/gpu]
+  - coveredResources: [nvidia.com/gpu, nvidia.com/mig-1g.10gb]
     flavors:
     - name: gpus
       resources:
-      - {name: divvy/mig-compute, nominalQuota: 7}
-      - {name: divvy/mig-memory, nominalQuota: 80Gi}
       - {name: nvidia.com/gpu, nominalQuota: 1}
+      - {name: nvidia.com/mig-1g.10gb, nominalQuota: 7}
 ---
 apiVersion: kueue.x-k8s.io/v1beta2
 kind: LocalQueue
@@ -51,15 +50,39 @@ spec:
     matchLabels: {kubernetes.io/metadata.name: team-b}
   preemption: {reclaimWithinCohort: Any, withinClusterQueue: LowerPriority}
   resourceGroups:
-  - coveredResources: [divvy/mig-compute, divvy/mig-memory, nvidia.com/gpu]
+  - coveredResources: [nvidia.com/gpu, nvidia.com/mig-1g.10gb]
     flavors:
     - name: gpus
       resources:
-      - {name: divvy/mig-compute, nominalQuota: 7}
-      - {name: divvy/mig-memory, nominalQuota: 80Gi}
       - {name: nvidia.com/gpu, nominalQuota: 1}
+      - {name: nvidia.com/mig-1g.10gb, nominalQuota: 7}
 ---
 apiVersion: kueue.x-k8s.io/v1beta2
 kind: LocalQueue
 metadata: {name: default, namespace: team-b}
 spec: {clusterQueue: team-b}
+---
+# Kueue lets a pod pass if it knows no queue `default`, as for a moment after its restart. This
+# policy refuses such a pod, which has neither a queue nor the label of an admitted Job's pods.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: divvy-queued-pods}
+spec:
+  matchConstraints:
+    namespaceSelector:
+      matchLabels: {divvy/quota: kueue}
+    resourceRules:
+    - {apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods]}
+  validations:
+  - expression: >-
+      ['kueue.x-k8s.io/queue-name', 'kueue.x-k8s.io/podset']
+        .exists(label, object.metadata.?labels[?label].orValue('') != '')
+    message: Kueue has not queued this pod; the namespace needs a LocalQueue named default
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: divvy-queued-pods}
+spec:
+  policyName: divvy-queued-pods
+  validationActions: [Deny]

@@ -12,6 +12,7 @@ import json
 import os
 import pathlib
 import shutil
+import socket
 
 import yaml
 
@@ -39,8 +40,13 @@ def page_block(words):
     return yaml.safe_load(guide_block(words))
 
 
+def is_listening(port):
+    with socket.socket() as link:
+        return link.connect_ex(("127.0.0.1", port)) == 0
+
+
 def start(cluster):
-    """Runs Kueue with the shipped configuration and queues. Only addresses and certificates differ from a real site's."""
+    """Runs Kueue with the shipped configuration. Only addresses and certificates differ from a real site's."""
     port, etc = free_port(), cluster.folder / "etc"
     certificates = etc / "kueue/metrics/certs"  # the manager insists on this path below /etc
     certificates.mkdir(parents=True)
@@ -71,7 +77,7 @@ def start(cluster):
                 "metrics": {"bindAddress": "0"},
                 "leaderElection": {"leaderElect": False},
                 "internalCertManagement": {"enable": False},
-                "featureGates": {**configuration["featureGates"], "VisibilityOnDemand": False},
+                "featureGates": {"VisibilityOnDemand": False},
             }
         ),
     )
@@ -99,6 +105,10 @@ def start(cluster):
             }
             one["timeoutSeconds"] = WEBHOOK_TIMEOUT
         cluster.request("POST", f"/apis/admissionregistration.k8s.io/v1/{webhooks['kind'].lower()}s", webhooks)
+    cluster.wait(lambda: is_listening(port), "Kueue's webhooks answer", 60, 1)
+
+
+def apply_queues(cluster):
     cluster.wait(
         lambda: cluster.kubectl("apply", "-f", EXAMPLES / "kueue-teams.yaml"), "Kueue accepts the queues", 60, 2
     )
@@ -115,14 +125,6 @@ def wait_ready(cluster):
             ),
             f"{team} has a default queue",
         )
-
-
-def restart_with(cluster, resources):
-    """Replaces the section `resources` of Kueue's configuration."""
-    configuration = json.loads((cluster.folder / CONFIGURATION).read_text())
-    cluster.write(CONFIGURATION, json.dumps({**configuration, "resources": resources}))
-    cluster.restart("kueue")
-    wait_ready(cluster)
 
 
 def change_quotas(cluster, team, change):
@@ -180,9 +182,8 @@ def wait_held_back(cluster, team, reasons):
 
 
 def reset(cluster):
-    """Removes the teams' workloads, and restores the shipped queues."""
+    """Removes the teams' workloads."""
     cluster.clear(*TEAMS)
     cluster.wait(
         lambda: not any(cluster.items(team, "Workload") for team in TEAMS), "Kueue has forgotten them", 30, 0.5
     )
-    cluster.kubectl("apply", "-f", EXAMPLES / "kueue-teams.yaml")

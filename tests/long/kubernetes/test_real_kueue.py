@@ -1,20 +1,19 @@
 """examples/kueue-*.yaml with real Kueue, a real kubelet and the device plugin: two teams share four GPUs."""
 
 import os
-import subprocess
 
 import pytest
 
-import harness
 import kueue
-from cluster import NODE, PATIENCE
-from k8s_site import guide_block
+from cluster import NODE
 from kueue import A, B, OVER_QUOTA
 from teams import FULL, GPU, HALF, PLUGIN, SMALL, container, pod_spec, profiles, teams_cluster
 
 WHOLE = [{"mode": "whole"}] * 2
 MIXED = {"3g.40gb": 1, "1g.10gb": 4}
-ONE_GPU_OF_SLICES = {"half": HALF, **{f"small{i}": SMALL for i in range(4)}}
+SEVEN = {"1g.10gb": 7}
+SHARE = {"whole": GPU, **{f"small{i}": SMALL for i in range(7)}}
+EVERYTHING = {"whole0": GPU, "whole1": GPU, **{f"small{i}": SMALL for i in range(14)}}
 
 pytestmark = [
     pytest.mark.skipif(
@@ -27,13 +26,14 @@ pytestmark = [
 
 @pytest.fixture(scope="module")
 def site():
-    with teams_cluster(PLUGIN) as cluster, cluster.serving(PLUGIN, WHOLE + [{"mode": "slices", "slices": MIXED}] * 2):
+    with teams_cluster(PLUGIN) as cluster, cluster.serving(PLUGIN, WHOLE + [{"mode": "slices", "slices": SEVEN}] * 2):
         kueue.start(cluster)
         yield cluster
 
 
 @pytest.fixture
 def cluster(site):
+    kueue.apply_queues(site)
     yield site
     kueue.reset(site)
 
@@ -52,11 +52,42 @@ def submit(cluster, team, jobs):
         cluster.add(team, "Job", name, pod_spec(resource))
 
 
+def running_pods(cluster, team):
+    """A pod that is stopped or replaced leaves this set."""
+    pods = [pod for pod in cluster.items(team, "Pod") if pod["status"]["phase"] == "Running"]
+    return {pod["metadata"]["uid"] for pod in pods if "deletionTimestamp" not in pod["metadata"]}
+
+
+def test_applying_the_queues_stops_nothing_and_queues_the_next_pods(site):
+    """It comes first, because the cluster must not have the queues yet."""
+    for team in kueue.TEAMS:
+        site.kubectl("create", "namespace", team)
+        site.wait_for_namespaces(team)
+        submit(site, team, {"training": SMALL})
+        site.add(team, "Deployment", "server", pod_spec(SMALL))
+        site.add(team, "Pod", "notebook", pod_spec(SMALL))
+        site.wait_running(team, "training", "server", "notebook")
+    before = {team: running_pods(site, team) for team in kueue.TEAMS}
+    try:
+        kueue.apply_queues(site)
+        for team in kueue.TEAMS:
+            site.kubectl("-n", team, "annotate", "job", "training", "note=Kueue looks at a Job that changes")
+            submit(site, team, {"new": GPU})
+            site.wait_running(team, "training", "server", "notebook", "new")
+            assert before[team] < running_pods(site, team)
+            assert len(site.items(team, "Workload")) == 1
+
+        site.kubectl("-n", A, "delete", "pod", "--selector=work=training")
+        site.kubectl("-n", A, "set", "env", "deployment/server", "VERSION=2")
+        site.wait(lambda: len(site.items(A, "Workload")) == 3, "the next pods of older work go through the queue")
+    finally:
+        kueue.reset(site)
+
+
 @pytest.mark.parametrize("team", kueue.TEAMS)
 def test_a_team_gets_no_more_than_its_quota_under_any_name(cluster, team):
-    lay_out(cluster, MIXED)
     kueue.forbid_borrowing(cluster, team)
-    own = {**ONE_GPU_OF_SLICES, "whole": GPU, "nogpu": None}
+    own = {**SHARE, "nogpu": None}
     submit(cluster, team, own)
     cluster.wait_running(team, *own)
 
@@ -64,7 +95,7 @@ def test_a_team_gets_no_more_than_its_quota_under_any_name(cluster, team):
     for i, resource in enumerate((GPU, *profiles())):
         cluster.add(team, "Job", f"job{i}", pod_spec(resource))
         cluster.add(team, "Pod", f"pod{i}", pod_spec(resource))
-        reasons[f"job{i}"] = reasons[f"pod{i}"] = OVER_QUOTA
+        reasons[f"job{i}"] = reasons[f"pod{i}"] = OVER_QUOTA if resource in own.values() else "unavailable"
     for i, resource in enumerate(
         ("nvidia.com/gpu.shared", f"{SMALL}.shared", "divvy/gpu-6gb", "nvidia.com/mig-9g.999gb")
     ):
@@ -79,33 +110,29 @@ def test_a_team_gets_no_more_than_its_quota_under_any_name(cluster, team):
     assert sorted(placed) == sorted(own)
 
 
-def test_slices_count_by_size(cluster):
-    lay_out(cluster, MIXED)
-    kueue.forbid_borrowing(cluster, A)
-    for name in ("half0", "half1"):
-        cluster.add(A, "Job", name, pod_spec(HALF))
-    cluster.wait_running(A, "half0", "half1")
-    cluster.add(A, "Job", "small", pod_spec(SMALL))
-    kueue.wait_held_back(cluster, A, {"small": "divvy/mig-memory"})
-    cluster.remove(A, "Job", "half0")
-    for i in range(3):
-        cluster.add(A, "Job", f"small{i}", pod_spec(SMALL))
-    cluster.wait_running(A, "half1", "small", "small0", "small1", "small2")
+def test_a_namespace_without_its_queue_gets_no_pods(cluster):
+    cluster.kubectl("-n", A, "delete", "localqueue", "default")
+    cluster.wait(lambda: "needs a LocalQueue" in cluster.refusal(A, "Pod", pod_spec(GPU)), "pods are refused")
+    submit(cluster, A, {"early": GPU})
+    kueue.apply_queues(cluster)
+    cluster.wait_running(A, "early")
+    assert len(cluster.items(A, "Workload")) == 1
 
 
-def test_a_team_gets_back_the_slices_and_the_whole_gpu_that_it_lent(cluster):
-    lay_out(cluster, {"1g.10gb": 7})
-    everything = {"whole0": GPU, "whole1": GPU, **{f"small{i}": SMALL for i in range(14)}}
-    submit(cluster, B, everything)
-    cluster.wait_running(B, *everything)
+def test_a_team_gets_back_what_it_lent_but_stops_nobody_for_a_slice_that_no_node_has(cluster):
+    submit(cluster, B, EVERYTHING)
+    cluster.wait_running(B, *EVERYTHING)
+    before = running_pods(cluster, B)
+    submit(cluster, A, {"half": HALF})
+    kueue.wait_held_back(cluster, A, {"half": f"resource {HALF} unavailable"})
+    assert running_pods(cluster, B) == before
 
-    share = {"whole": GPU, **{f"small{i}": SMALL for i in range(7)}}
-    submit(cluster, A, share)
-    cluster.wait_running(A, *share)
+    submit(cluster, A, SHARE)
+    cluster.wait_running(A, *SHARE)
     assert sorted(name.rstrip("0123456789") for name in cluster.running(B)) == ["small"] * 7 + ["whole"]
 
     cluster.remove(A, "Job")
-    cluster.wait_running(B, *everything)
+    cluster.wait_running(B, *EVERYTHING)
 
 
 def test_a_stateful_set_grows_and_returns_what_it_borrowed(cluster):
@@ -118,44 +145,15 @@ def test_a_stateful_set_grows_and_returns_what_it_borrowed(cluster):
     assert cluster.running(B) == ["server"]
 
 
-def test_the_guide_spares_work_that_is_older_than_the_queues(cluster):
-    def is_unmanaged():
-        return "schedulingGates" not in cluster.add(A, "Pod", "trial", pod_spec(None), "?dryRun=All")["spec"]
-
-    cluster.kubectl("label", "namespace", A, "divvy/quota-")
-    cluster.wait(is_unmanaged, "Kueue ignores the namespace")
-    cluster.add(A, "Job", "training", pod_spec(None))
-    cluster.add(A, "Deployment", "server", pod_spec(GPU))
-    cluster.wait_running(A, "server", "training")
-    after_restart = guide_block("rollout status deployment/kueue").split("kueue-controller-manager\n")[-1]
-    with subprocess.Popen(
-        ["bash", "-ec", after_restart], cwd=harness.SOURCE, env=cluster.env, stdout=subprocess.PIPE, text=True
-    ) as guide:
-        try:
-            assert "training" in guide.stdout.readline()
-            assert is_unmanaged()
-            cluster.remove(A, "Job")
-            assert guide.wait(PATIENCE) == 0
-        finally:
-            guide.kill()
-    kueue.wait_ready(cluster)
-    cluster.kubectl("-n", A, "set", "env", "deployment/server", "VERSION=2")
-    cluster.wait(lambda: cluster.items(A, "Workload"), "the new version goes through the queue")
-
-
-def test_with_a_quota_for_each_profile_a_mixed_layout_returns_the_right_slice(cluster):
+def test_a_mixed_layout_returns_the_right_slice(cluster):
     lay_out(cluster, MIXED)
-    resources = kueue.shipped_configuration()["resources"]
-    for transformation in resources["transformations"]:
-        transformation["strategy"] = "Retain"
-    kueue.restart_with(cluster, resources)
     try:
         for team in kueue.TEAMS:
             kueue.change_quotas(cluster, team, lambda groups: groups[0].update(kueue.page_block("coveredResources")[0]))
         halves, smalls = {"half0": HALF, "half1": HALF}, {f"small{i}": SMALL for i in range(8)}
         submit(cluster, B, halves)
         cluster.wait_running(B, *halves)
-        submit(cluster, B, smalls)  # by size alone, Kueue would stop these newer jobs
+        submit(cluster, B, smalls)  # Kueue prefers to stop the newer jobs
         cluster.wait_running(B, *halves, *smalls)
 
         submit(cluster, A, {"full": FULL})
@@ -165,4 +163,5 @@ def test_with_a_quota_for_each_profile_a_mixed_layout_returns_the_right_slice(cl
         cluster.wait_running(A, "half")
         assert set(cluster.running(B)) in ({"half0", *smalls}, {"half1", *smalls})
     finally:
-        kueue.restart_with(cluster, kueue.shipped_configuration()["resources"])
+        cluster.clear(*kueue.TEAMS)
+        lay_out(cluster, SEVEN)

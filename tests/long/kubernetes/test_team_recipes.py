@@ -1,14 +1,18 @@
-"""examples/kueue-config.yaml knows the profiles of every GPU model."""
+"""The quotas of examples/kueue-teams.yaml match the layout on the page about teams."""
 
-import harness
-from kueue import shipped_configuration
-from teams import profiles
+import collections
+
+import yaml
+
+from kueue import page_block
+from teams import EXAMPLES, GPU
 
 
-def test_every_profile_counts_by_its_size():
-    counted = {one["input"]: one["outputs"] for one in shipped_configuration()["resources"]["transformations"]}
-    known = [item for board in harness.SOURCE.glob("boards/*.yaml") for item in profiles(board.stem).items()]
-    assert set(counted) == {resource for resource, _ in known}
-    for resource, profile in known:
-        assert counted[resource]["divvy/mig-compute"] == profile["slices"]
-        assert f"g.{counted[resource]['divvy/mig-memory'].removesuffix('Gi')}gb" in profile["name"]
+def test_the_quotas_add_up_to_the_layout():
+    offered, quotas = collections.Counter(), collections.Counter()
+    for gpu in page_block("gpu: gpu3")["gpus"]:
+        offered.update({f"nvidia.com/mig-{name}": count for name, count in gpu.get("slices", {}).items()} or {GPU: 1})
+    for one in yaml.safe_load_all((EXAMPLES / "kueue-teams.yaml").read_text()):
+        for group in one.get("spec", {}).get("resourceGroups", []):
+            quotas.update({quota["name"]: quota["nominalQuota"] for quota in group["flavors"][0]["resources"]})
+    assert quotas == offered
