@@ -24,7 +24,7 @@ struct world {
     struct job job, *active[1];
     struct gpu_process process;
     uint64_t owner;
-    int64_t idle_since_us;
+    struct idle_allocation idle;
 };
 
 static void begin(struct world *w)
@@ -40,7 +40,7 @@ static void begin(struct world *w)
     w->item.mem_ppm = 500000;
     w->attempt = (struct attempt){ .number = 1, .started_boot_us = 10 * CLOCK_SECOND };
     w->attempt.place = (struct placement){ .items = &w->item, .count = 1 };
-    w->attempt.idle.allocation_since_boot_us = &w->idle_since_us;
+    w->attempt.idle.allocations = &w->idle;
     w->attempt.samples = (struct attempt_samples){ .sampled_boot_us = 100 * CLOCK_SECOND,
                                                    .seen_gpu_us = 40e6,
                                                    .idle_gpu_us = 15e6 };
