@@ -9,6 +9,8 @@
  *
  *     if (health_indicator_cleared(gpu, &baseline, &f[0]) && health_indicator_needs_reset(&f[0]))
  *         …   // the GPU has been reset
+ *
+ * An indicator that the driver denies or lacks is no fault.
  */
 #ifndef DIVVY_CORE_HEALTH_INDICATOR_FAULTS_H
 #define DIVVY_CORE_HEALTH_INDICATOR_FAULTS_H

@@ -99,7 +99,7 @@ void replay_result_done(struct replay_result *r);
  * Returns the job's time limit in a replay; 0: none. With `enforce_time` it is that of divvyd: the
  * job's own or the default, and at most the maximum. Otherwise recorded work keeps its length: the
  * job's own limit is raised to its run time, or the default to the next multiple that suffices.
- * Under soft_defaults the default is the maximum.
+ * Under soft_defaults the default is the maximum, and no job counts as idle.
  * A job that time-slicing delays then runs past its limit.
  * A caller with a `slowdown` function must still scale the limits by that.
  */

@@ -36,6 +36,7 @@
  *     plain    No header: submit time and duration in seconds, number of GPUs, and account name
  *              or number, separated by spaces or tabs.
  *
+ * AllocGRES or ReqGRES gives the GPUs of a Slurm job whose TRES do not.
  * A job enters the trace when it became eligible, and a later attempt when the previous one ended.
  * Rows with the same ID, user, submit time and start time are one job, as exports may overlap.
  * Jobs that never started, ran for no time or have an invalid request are common in a history, so

@@ -3,6 +3,8 @@
  *
  * A quarantine, memory without a process and a job that cannot be killed are no entries of the fault
  * history. They are read from the inventory, so each is shown exactly as long as it lasts.
+ *
+ * A GPU that is held whole is sick. If only a slice or a share is held, the GPU is degraded.
  */
 #ifndef DIVVY_DAEMON_HEALTH_CLOSURES_H
 #define DIVVY_DAEMON_HEALTH_CLOSURES_H

@@ -9,6 +9,8 @@
  *
  *     struct maintenance_observation s = { .snapshot = true, .drained = true, .services = 2 };
  *     maintenance_next_step(MAINTENANCE_DRAINING, &s);              // MAINTENANCE_STOP
+ *
+ * On a host with Fabric Manager, GPUs return to service only after the services have started.
  */
 #ifndef DIVVY_DAEMON_MAINTENANCE_STATE_MACHINE_H
 #define DIVVY_DAEMON_MAINTENANCE_STATE_MACHINE_H

@@ -42,6 +42,7 @@ int command_up(const struct call *c, struct err *e);
 /* As command_up; with --bundle, the machine is the recorded one. */
 int command_up_or_restore(const struct call *c, struct err *e);
 int command_gpu_model(const struct call *c, struct err *e);
+/* A GPU without a model file counts as one difference, unless it did not respond. */
 int command_conform(const struct call *c, struct err *e);
 int command_down(const struct call *c, struct err *e);
 int command_status(const struct call *c, struct err *e);

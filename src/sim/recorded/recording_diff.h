@@ -3,6 +3,7 @@
  *
  * Calls are matched by phase, handle, function and inputs, not by their order. Return codes are
  * always compared; outputs except for UUIDs, PCI addresses, processes, sensors and counters.
+ * A call that never returned has no line, and so counts as a difference.
  */
 #ifndef DIVVY_SIM_RECORDED_RECORDING_DIFF_H
 #define DIVVY_SIM_RECORDED_RECORDING_DIFF_H

@@ -11,6 +11,8 @@
  * Enabling MIG changes the devices that other programs see, so a separate question comes first if
  * programs run outside the queue. If the user declines, only the checks that need MIG are left out.
  * The default name of the bundle gets a number if that file exists.
+ *
+ * The slices of a persistent layout or of another program are tested as they are.
  */
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_ALL_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_ALL_H

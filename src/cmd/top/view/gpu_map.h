@@ -5,6 +5,8 @@
  *
  * Colour says what a part does, never whose it is, and each state also has a word. Wide terminals
  * add sensors and a sparkline, and tall ones a second line for each GPU.
+ *
+ * For a GPU in MIG mode, the sparkline is that of the selected job's slice.
  */
 #ifndef DIVVY_CMD_TOP_VIEW_GPU_MAP_H
 #define DIVVY_CMD_TOP_VIEW_GPU_MAP_H

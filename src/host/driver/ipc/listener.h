@@ -10,6 +10,8 @@
  *     listener_finish(l, on_event, arg);
  *
  * The subscriptions overlap, so an event may arrive twice (event_dedup.h).
+ *
+ * The process is named divvyd-listen.
  */
 #ifndef DIVVY_HOST_DRIVER_IPC_LISTENER_H
 #define DIVVY_HOST_DRIVER_IPC_LISTENER_H

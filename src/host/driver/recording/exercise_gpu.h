@@ -5,6 +5,9 @@
  * It runs divvy-probe on the whole GPU, enables MIG, creates, probes and destroys each profile
  * once, and restores the MIG mode. It never resets a GPU. Each stage starts with a line
  * {"phase":"gpu0 create 1g.10gb"}; each probe adds a line whose "call" is "divvy-probe".
+ *
+ * That line says whether the kernel's result was right. It also has CUDA's multiprocessor count,
+ * the probe's PID, the PID that NVML reports, and the memory that is left in use after its exit.
  */
 #ifndef DIVVY_HOST_DRIVER_RECORDING_EXERCISE_GPU_H
 #define DIVVY_HOST_DRIVER_RECORDING_EXERCISE_GPU_H
