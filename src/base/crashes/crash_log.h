@@ -8,6 +8,9 @@
  *     1798326583 SIGSEGV the job history process
  *
  * Readers skip lines that they do not understand. The file may be deleted at any time.
+ *
+ * A crash of divvyd itself appears only in the journal. Under systemd, so does a crash of an MPS
+ * server's supervisor, because only the unit of a job records one when it stops.
  */
 #ifndef DIVVY_BASE_CRASHES_CRASH_LOG_H
 #define DIVVY_BASE_CRASHES_CRASH_LOG_H

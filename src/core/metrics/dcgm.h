@@ -5,6 +5,9 @@
  * values (memory, activity) are reported for each GPU instance. Per-GPU values (power, temperature,
  * clocks) are reported once, so that sums are correct. Unavailable values are omitted, not 0.
  *
+ * XID_ERRORS has no job label, because it outlasts the job and even a reset. The fields of single
+ * links, NVSwitches, CPUs and vGPUs are not exported, nor is PCIE_{TX,RX}_THROUGHPUT.
+ *
  * If an Ampere GPU is in MIG mode, the output begins with a comment that lists the series that only
  * DCGM itself can read there. Does no I/O.
  *

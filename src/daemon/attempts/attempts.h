@@ -225,7 +225,10 @@ bool orphans_clear(struct job *j, int dir);
 
 /* ---- gpu_cleanup.c ---- */
 
-/* After a snapshot: records the settings of GPUs without a job, and retries failed restores. */
+/*
+ * After a snapshot: records the settings of GPUs without a job, and retries each failed restore
+ * every 30 seconds.
+ */
 void gpu_cleanup_record_baseline(struct daemon *d);
 /*
  * For an attempt whose processes have exited: returns true once its GPUs are clean for the next

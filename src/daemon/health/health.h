@@ -7,8 +7,8 @@
  * records (core/health/evaluate.h), so it survives a restart.
  *
  *     unhealthy GPU or slice     accepts no new jobs; running jobs continue
- *     a third of all GPUs fail   only the first is quarantined, and an operator decides about
- *     within ten minutes         the others (`divvy health`)
+ *     many GPUs fail within      at most a third are quarantined, but always the first, and an
+ *     ten minutes                operator decides about the others (`divvy health`)
  *     health: {resets: on}       an idle GPU that needs a reset is reset automatically
  *     successful reset           the GPU accepts jobs again
  *

@@ -5,6 +5,8 @@
  * process dies in between, the GPU stays without a driver, and if another opens the GPU, the switch
  * may wait forever. Signals that would stop the switching process are therefore delayed, and other
  * processes leave the GPU closed (driver_open). Divvy never sends such a process SIGKILL.
+ * The other GPUs stay in service, but none is reset meanwhile: that process has every GPU open, so
+ * the kernel would delay another unbinding until it ends.
  *
  *     mode_switch_begin(driver_root, uuid, bus_id);
  *     nvmlDeviceSetMigMode(...);
