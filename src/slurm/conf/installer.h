@@ -5,6 +5,8 @@
  * on the controller, and reaches the servers with SSH. It checks everything before it changes
  * anything. Each machine records the checksums of the files that the script has written, and only
  * such files are replaced. Every step can be repeated. Pure.
+ *
+ * To test that a user's home directory is shared, the script briefly creates an empty file in it.
  */
 #ifndef DIVVY_SLURM_CONF_INSTALLER_H
 #define DIVVY_SLURM_CONF_INSTALLER_H

@@ -8,7 +8,8 @@
  *
  * The penalty is 0 while every request that the counts admit fits. Otherwise it is the higher, the
  * smaller the smallest such request that does not fit. So a node that can place a slice is lighter
- * than each node that would only admit it.
+ * than each node that would only admit it. A node whose driver refuses a MIG change has the highest
+ * penalty, so that Slurm tries it last for the job that was requeued there.
  *
  *     uint32_t penalty = slurm_weight_penalty(&inventory, script);
  *     uint32_t weight = slurm_weight_with_penalty(configured, present, penalty);

@@ -44,6 +44,9 @@ int slurm_diff_removal(struct slurm_site *site, const struct slurm_host *host, s
 /*
  * Adds a finding for each limit that misses or blocks this node's slices, or one that the limits
  * cannot be read. Runs sacctmgr if the site enforces limits. slurm.conf must define the node.
+ *
+ * A QOS that no job on the node can have is skipped. If a limit has counts for several types, its
+ * units cover slices only if they fit the count for this node's model, or exceed the highest count.
  */
 void slurm_check_limits(const struct slurm_site *site, const struct slurm_static_types *types,
                         struct findings *ret);
