@@ -8,11 +8,13 @@
  * A slice that a new layout removes is marked `leaving` in the inventory. The plugin then reports
  * an offer without it, and only then is it destroyed. A pod that got there first keeps it until it
  * ends. The last offer is saved in the database, so that a restarted divvyd destroys nothing before
- * the plugin reports again.
+ * the plugin reports again. The offer of a killed plugin delays a change until it expires, which
+ * takes up to 30 seconds.
  *
  * The DRA driver offers only the slices that an earlier device plugin gave to pods. While it calls
  * that list complete (OFFER_COMPLETE), the other slices of a GPU in mode auto count as Divvy's own,
- * and such a GPU is checked for monitors while it is idle (reconfig/blockers.h).
+ * and such a GPU is checked for monitors while it is idle (reconfig/blockers.h). That happens
+ * every 30 seconds, so a pod can get the other MIG mode before a monitor is found, and then waits.
  */
 #ifndef DIVVY_DAEMON_OFFERS_OFFERS_H
 #define DIVVY_DAEMON_OFFERS_OFFERS_H

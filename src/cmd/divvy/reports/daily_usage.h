@@ -1,4 +1,9 @@
-/* daily_usage.h - `divvy usage --daily`. */
+/*
+ * daily_usage.h - `divvy usage --daily`.
+ *
+ * divvyd lists the days of the 40 largest groups, or of fewer in a range of more than 59 days. The
+ * rest is shown as "(others)".
+ */
 #ifndef DIVVY_CMD_DIVVY_REPORTS_DAILY_USAGE_H
 #define DIVVY_CMD_DIVVY_REPORTS_DAILY_USAGE_H
 
