@@ -3,6 +3,7 @@
  *
  * Every CLUSTER_FEED_EVERY_US it runs `divvy gpus` and `divvy queue`, which call Slurm's programs or
  * ssh. It never waits for them. If they fail, the model keeps its contents and records since when.
+ * On a large cluster, the pause grows to 30 times the CPU time of a refresh.
  */
 #ifndef DIVVY_CMD_TOP_CLUSTER_FEED_H
 #define DIVVY_CMD_TOP_CLUSTER_FEED_H

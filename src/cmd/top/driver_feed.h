@@ -5,6 +5,8 @@
  * not respond, the child is replaced by one that skips it. The GPU is tried again later, but only
  * once the stuck child has died, so that such children cannot accumulate. On a host with MIG, each
  * child takes only one snapshot.
+ *
+ * A GPU counts as unresponsive when a call takes more than 5 seconds.
  */
 #ifndef DIVVY_CMD_TOP_DRIVER_FEED_H
 #define DIVVY_CMD_TOP_DRIVER_FEED_H

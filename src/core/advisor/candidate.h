@@ -6,7 +6,8 @@
  * limits that fit into a night, because only those can use a GPU that is whole for one night.
  *
  * Fixed slices are tried on up to eight different numbers of GPUs. They are not tried beside mode
- * `auto` if the queue only grows, or if that mode gains enough and leaves almost no waits.
+ * `auto` if the queue only grows, or if that mode gains enough and leaves waits below 5 % of the
+ * run time. With --fixed, the first number of GPUs that does so is the last to be tried.
  */
 #ifndef DIVVY_CORE_ADVISOR_CANDIDATE_H
 #define DIVVY_CORE_ADVISOR_CANDIDATE_H

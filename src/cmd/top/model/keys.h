@@ -4,6 +4,8 @@
  * No single key destroys anything. Cancelling asks first, and the question is bound to the jobs
  * that it names, whatever happens to the list meanwhile.
  *
+ * Rows keep their order for 5 seconds after a key.
+ *
  * The caller discards the keys that arrived before the question, so that pasted text cannot answer
  * it.
  */
