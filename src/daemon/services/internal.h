@@ -289,7 +289,11 @@ void service_announce(const struct service *s, const char *change, const char *m
 void service_sync_files(struct service *s);
 /* The probe that the endpoint may send now, or "". */
 const char *service_probe(const struct service *s);
-/* The replica, of any service, for whose loading the placed job has to wait; 0: none. */
+/*
+ * The replica, of any service, for whose loading the placed job has to wait; 0: none. The job waits
+ * up to 10 minutes for a server that is given a fraction of the memory, because that server counts
+ * what others allocate meanwhile as its own, and up to one minute for any other server.
+ */
 uint64_t replica_load_blocker(const struct job *j, const struct replica_runtime *run);
 
 /* ---- kept_models.c ---- */
