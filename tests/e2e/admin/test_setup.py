@@ -3,6 +3,7 @@ import grp
 import json
 import os
 import re
+import shlex
 import shutil
 
 import pytest
@@ -207,6 +208,23 @@ def test_sriov_manage_finds_its_kernel_module():
     unit = (UNITS / "divvyd.service").read_text()
     assert re.search(r"^ExecStartPre=-\+.*modprobe pci-pf-stub", unit, re.M)
     assert not re.search(r"^ProtectKernelModules|CAP_SYS_MODULE|@module", unit, re.M)
+
+
+@pytest.mark.root
+def test_the_unit_corrects_the_state_directory_but_not_the_target_of_a_link(tmp_path):
+    commands = re.findall(r"^ExecStartPre=\+(.*/var/lib/divvy.*)$", (UNITS / "divvyd.service").read_text(), re.M)
+
+    def prepare(name):
+        for command in commands:
+            harness.run(*shlex.split(command.replace("/var/lib/divvy", str(tmp_path / name))))
+        found = (tmp_path / name).stat()
+        return found.st_mode & 0o777, {path.stat().st_uid for path in (tmp_path / name, *(tmp_path / name).iterdir())}
+    (tmp_path / "copy").mkdir(mode=0o700)
+    (tmp_path / "copy/file").touch()
+    harness.run("chown", "-R", "23471", tmp_path / "copy")
+    (tmp_path / "link").symlink_to(tmp_path / "copy")
+    assert prepare("link") == (0o700, {23471})
+    assert prepare("copy") == prepare("new") == (0o755, {0})
 
 
 def test_divvyd_is_hardened(units):
