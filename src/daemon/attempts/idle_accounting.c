@@ -41,12 +41,11 @@ static double take_idle_us(struct job *j, size_t item, bool has_no_process, doub
         *pause_us = 0;
     if (!since_us || !may_be_idle)
         return 0;
-    if (has_no_process)
-        return span_us;
-    *pause_us += span_us;
-    if (now_us - since_us < USAGE_IDLE_AFTER_US)
-        return 0;
-    double idle_us = *pause_us;
+    if (now_us - since_us < USAGE_IDLE_AFTER_US) {
+        *pause_us += has_no_process ? 0 : span_us;
+        return has_no_process ? span_us : 0;
+    }
+    double idle_us = *pause_us + span_us;
     *pause_us = 0;
     return idle_us;
 }

@@ -98,12 +98,31 @@ static void time_without_a_process_list_is_not_counted_as_idle(void **state)
     assert_true(w.attempt.samples.idle_gpu_us == 15e6);
 }
 
+static void a_pause_counts_if_its_process_ends_within_the_first_minute(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    w.gpu.last.known |= KNOWN_LOAD;
+    w.gpu.last.process_count = 1;
+    w.process.gi = 3;
+    w.owner = 7;
+    look(&w, 120);
+    look(&w, 140);
+    assert_true(w.attempt.samples.idle_gpu_us == 15e6);
+    w.gpu.last.process_count = 0;
+    look(&w, 160);
+    look(&w, 180);
+    assert_true(w.attempt.samples.idle_gpu_us == 15e6 + 80e6 / 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(accounting_resumes_from_the_saved_samples),
         cmocka_unit_test(unobserved_time_is_not_counted),
         cmocka_unit_test(time_without_a_process_list_is_not_counted_as_idle),
+        cmocka_unit_test(a_pause_counts_if_its_process_ends_within_the_first_minute),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
