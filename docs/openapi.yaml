@@ -3018,7 +3018,7 @@ components:
       description: |
         One value for each of `days`. Only the 40 largest lines have it, or fewer for more than 59
         days. Null stands for a day before the first record or in the future, and for time that was
-        not observed.
+        not observed. It also replaces a value near 0 if most of the day's hours were not measured.
       required: [held_gpu_hours, idle_gpu_hours, busy_gpu_hours]
       properties:
         held_gpu_hours: {type: array, items: {type: number, nullable: true}}

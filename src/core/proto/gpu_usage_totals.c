@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/parse/string_table.h"
+#include "core/proto/usage_ratios.h"
 
 #define HOUR_US 3.6e9
 #define LINES_MAX 1000000
@@ -195,8 +196,8 @@ static json_t *daily_to_json(const struct ledger *l, size_t first, size_t end)
             if (l->lines[i]->days)
                 usage_totals_add(&h, &l->lines[i]->days[day]);
         add_day_hours(held, l->days[day] >= l->first_day && l->days[day] <= l->last_day, h.held);
-        add_day_hours(idle, h.seen > 0, h.idle);
-        add_day_hours(busy, h.measured > 0, h.busy);
+        add_day_hours(idle, h.seen > 0 && !usage_idle_is_unknown(&h), h.idle);
+        add_day_hours(busy, h.measured > 0 && !usage_busy_is_unknown(&h), h.busy);
         add_day_hours(unmanaged, true, h.outside);
         all_unmanaged += h.outside;
     }

@@ -31,3 +31,8 @@ bool usage_idle_is_unknown(const struct usage_totals *u)
 {
     return u->held > 0 && isnan(usage_idle_ratio(u)) && u->idle < SHOWN_AS_ZERO_US;
 }
+
+bool usage_busy_is_unknown(const struct usage_totals *u)
+{
+    return isnan(usage_busy_ratio(u)) && u->busy < SHOWN_AS_ZERO_US;
+}

@@ -24,5 +24,7 @@ double usage_busy_ratio(const struct usage_totals *u);
 double usage_idle_ratio(const struct usage_totals *u);
 /* True if no idle time is known only because most of the held time was not measured. */
 bool usage_idle_is_unknown(const struct usage_totals *u);
+/* The same for the busy time. */
+bool usage_busy_is_unknown(const struct usage_totals *u);
 
 #endif

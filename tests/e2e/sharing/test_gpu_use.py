@@ -150,6 +150,8 @@ def test_a_slice_without_load_readings_is_neither_idle_nor_busy(server):
     until(lambda: look(divvy)[0]["processes"], "the notebook has started")
     server.advance(300, step=10)
     assert (usage_of(divvy)["IDLE"], usage_of(divvy)["BUSY"]) == ("n/a", "n/a")
+    assert divvy.run("usage", "--daily").stdout.split()[-2:] == ["n/a", "n/a"]
+    assert divvy.run("usage", "--daily", "--csv").stdout.endswith(",,\n")
 
 
 def train_beside_a_notebook(server, notebook, asks, load, ends_unseen=False):
