@@ -428,8 +428,6 @@ json_t *layout_export_json(const struct inventory *inv)
         json_t *slices = json_array();
         json_put_text(gpu, "card", c->uuid[0] ? c->uuid : c->bus_id);
         json_put_text(gpu, "mode", gpu_mode_name(exported_mode(&inv->gpus[i], c->mig_now)));
-        if (must_say_disabled(&inv->gpus[i], c->mig_now))
-            json_put_text(gpu, "slices", SLICES_DISABLED);
         for (size_t k = 0; k < c->slice_count; k++) {
             AUTO(text) struct text slice = TEXT_INIT;
             if (add_slice(&slice, c, &c->slices[k]))

@@ -577,12 +577,12 @@ def test_nvlink_peers_are_named_and_left_alone(box, divvy):
     assert slices(box) == before and modes(box)[0] == (False, False)
 
 
-@pytest.mark.parametrize("options", [[], ["--json"]])
-def test_an_export_restores_the_modes_and_disables_mig(box, divvy, options):
+def test_an_export_restores_the_modes_and_disables_mig(box, divvy):
     def state():
         return [(gpu["mode"], gpu["mig_now"]) for gpu in divvy.json("gpus")["cards"]]
     divvy.run("mode", "gpu1", "whole")
-    exported = divvy.run("layout", "export", *options).stdout
+    exported = divvy.run("layout", "export").stdout
+    assert [gpu.get("slices", []) for gpu in divvy.json("layout", "export")["cards"]] == [[], []], "for scripts"
     apply(box, LAB)
     assert state() == [("slices", True), ("slices", True)]
     apply(box, exported)
