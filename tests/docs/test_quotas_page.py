@@ -92,3 +92,16 @@ def test_the_deadline_qos_takes_a_job_with_two_gpus(box):
     divvy = start(box, "rtx4090:6", "deadline:", name="alice")
     for qos in "normal", "deadline":
         divvy.wait_state(divvy.submit("--gpus", "2", "--qos", qos, "--time", "1h", *SLEEP), "running")
+
+
+@pytest.mark.root
+def test_the_deadline_qos_ends_as_the_page_says(box):
+    divvy = start(box, "rtx4090", "deadline:", anna=COLLEAGUE, ben=os.getuid(), name="alice")
+    job = divvy.submit("--qos", "deadline", "--hold", *SLEEP, user=COLLEAGUE)
+    (ending,) = re.findall(r"To end this, write `(.*?)`", (harness.SOURCE / "docs/admin/quotas.md").read_text())
+    divvy.configure((divvy.root / "etc/divvy/divvy.yaml").read_text().replace("users: [alice]", ending))
+    divvy.run("reload")
+    assert "may not use the QOS" in divvy.run("submit", "--qos", "deadline", *SLEEP, user=COLLEAGUE, check=False).stderr
+    divvy.run("change", job, "--qos", "normal", user=COLLEAGUE)
+    divvy.run("release", job, user=COLLEAGUE)
+    divvy.wait_state(job, "running")
