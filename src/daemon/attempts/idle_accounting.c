@@ -17,11 +17,14 @@ static double share_of(const struct placement_item *item)
 }
 
 /* Time with unknown utilization counts as unmeasured, not as idle. */
-static void take_busy(struct job *j, const struct placement_item *item, double gpu_us)
+static void take_busy(struct job *j, size_t item, double gpu_us)
 {
+    struct idle_allocation *own = &j->attempt->idle.allocations[item];
     uint32_t percent = 0;
-    if (!samples_utilization(j, item, &percent))
+    if (!samples_utilization(j, &j->attempt->place.items[item], &percent))
         return;
+    own->measured_gpu_us += gpu_us;
+    own->busy_gpu_us += gpu_us * percent / 100;
     j->attempt->samples.measured_gpu_us += gpu_us;
     j->attempt->samples.busy_gpu_us += gpu_us * percent / 100;
 }
@@ -65,13 +68,15 @@ static void account_interval(struct daemon *d, struct job *j, int64_t since_us, 
         const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
         if (!m || !m->present || !m->owners)
             continue;
-        take_busy(j, item, share_of(item) * span);
+        take_busy(j, i, share_of(item) * span);
         struct attribution use = attribution_of(&m->last, m->owners, &item->part, j->id);
         if (!is_observed(&m->last, &use))
             continue;
+        double idle_us = take_idle_us(j, i, use.presence == PRESENCE_NONE, span, until_us);
         a->samples.seen_gpu_us += share_of(item) * span;
-        a->samples.idle_gpu_us +=
-            share_of(item) * take_idle_us(j, i, use.presence == PRESENCE_NONE, span, until_us);
+        a->samples.idle_gpu_us += share_of(item) * idle_us;
+        a->idle.allocations[i].seen_gpu_us += share_of(item) * span;
+        a->idle.allocations[i].idle_gpu_us += share_of(item) * idle_us;
     }
 }
 

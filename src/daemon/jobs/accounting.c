@@ -66,23 +66,53 @@ static int64_t booked_us(const struct attempt *a)
     return a->shares ? a->shares->booked_us : 0;
 }
 
+static struct usage_totals observed_on(const struct attempt *a, size_t item)
+{
+    if (!a->idle.allocations)
+        return (struct usage_totals){ .parts = 0 };
+    const struct idle_allocation *own = &a->idle.allocations[item];
+    return (struct usage_totals){ .seen = own->seen_gpu_us,
+                                  .idle = own->idle_gpu_us,
+                                  .measured = own->measured_gpu_us,
+                                  .busy = own->busy_gpu_us };
+}
+
+static double excess(double all, double known)
+{
+    return all > known ? all - known : 0;
+}
+
+/* Only the sums of an attempt are stored, so these samples belong to no certain allocation. */
+static struct usage_totals observed_before_restart(const struct attempt *a)
+{
+    struct usage_totals known = { .parts = 0 };
+    for (size_t i = 0; i < a->place.count; i++) {
+        struct usage_totals one = observed_on(a, i);
+        usage_totals_add(&known, &one);
+    }
+    return (struct usage_totals){ .seen = excess(a->samples.seen_gpu_us, known.seen),
+                                  .idle = excess(a->samples.idle_gpu_us, known.idle),
+                                  .measured = excess(a->samples.measured_gpu_us, known.measured),
+                                  .busy = excess(a->samples.busy_gpu_us, known.busy) };
+}
+
 /* A job without --time has not requested its limit, so it counts with the time that it held. */
-static struct usage_totals allocation_usage(const struct job *j, const struct placement_item *item,
-                                            int64_t span_us, double all_ppm)
+static struct usage_totals allocation_usage(const struct job *j, size_t index, int64_t span_us,
+                                            double all_ppm)
 {
     const struct attempt *a = j->attempt;
+    const struct placement_item *item = &a->place.items[index];
     uint32_t ppm = item->compute_ppm > item->mem_ppm ? item->compute_ppm : item->mem_ppm;
     double share = ppm / 1e6;
-    double part = all_ppm > 0 ? ppm / all_ppm : 0;
     int64_t left_us = job_lacks_time(&j->facts) ? 0 : j->limit_us - booked_us(a);
-    return (struct usage_totals){ .requested = share * (double)(left_us > 0 ? left_us : span_us),
-                                  .held = share * (double)span_us,
-                                  .compute = item->compute_ppm / 1e6 * (double)span_us,
-                                  .mem = item->mem_ppm / 1e6 * (double)span_us,
-                                  .seen = a->samples.seen_gpu_us * part,
-                                  .idle = a->samples.idle_gpu_us * part,
-                                  .measured = a->samples.measured_gpu_us * part,
-                                  .busy = a->samples.busy_gpu_us * part };
+    struct usage_totals earlier = observed_before_restart(a), own = observed_on(a, index);
+    struct usage_totals usage = scale_usage(&earlier, all_ppm > 0 ? ppm / all_ppm : 0);
+    usage_totals_add(&usage, &own);
+    usage.requested = share * (double)(left_us > 0 ? left_us : span_us);
+    usage.held = share * (double)span_us;
+    usage.compute = item->compute_ppm / 1e6 * (double)span_us;
+    usage.mem = item->mem_ppm / 1e6 * (double)span_us;
+    return usage;
 }
 
 /* Records every allocation of the job's attempt, from its start or resize to its end or now. */
@@ -108,7 +138,7 @@ static int book_attempt(const struct job *j, bool ended, struct now now, book_fn
                                     .item = item,
                                     .from_wall_us = to - span,
                                     .to_wall_us = to,
-                                    .all = allocation_usage(j, item, span, ppm),
+                                    .all = allocation_usage(j, i, span, ppm),
                                     .ended = ended };
         usage_totals_add(ret_sum, &p.all);
         r = book_days(&p, book, arg, e);

@@ -34,6 +34,8 @@ struct daemon;
 struct idle_allocation {
     int64_t since_boot_us; /* 0: busy or unknown */
     double pause_us;       /* idle time that counts only if the pause lasts (idle_accounting.c) */
+    /* What this divvyd has added to the attempt's samples for this allocation. */
+    double seen_gpu_us, idle_gpu_us, measured_gpu_us, busy_gpu_us;
 };
 
 /* Idle tracking of an attempt, as observed by this divvyd (attempts/idle_timeout.c). */

@@ -133,6 +133,20 @@ def test_a_forgotten_notebook_is_idle_in_the_reports(server):
     assert server.undisturbed(job)
 
 
+def test_the_unused_gpu_of_a_job_is_the_idle_one(server):
+    divvy = server.start("rtx4090:2", "whole")
+    server.submit("--gpus 2", "--mem 4G --load 90")
+    server.await_use(1, load=50)
+
+    def hours(key):
+        lines = {line["key"]: line for line in divvy.json("usage", "--by", "gpu")["lines"]}
+        return [lines[gpu][f"{key}_card_hours"] or 0 for gpu in ("gpu0", "gpu1")]
+    before = hours("idle")
+    server.advance(120, step=20)
+    idle, busy = hours("idle"), hours("busy")
+    assert idle[1] - before[1] > 0.033 > 10 * (idle[0] - before[0]) and busy[0] > busy[1] == 0
+
+
 def test_a_short_pause_is_not_idle(server):
     divvy = server.start("rtx4090:1", "whole")
     server.submit("--gpus 1", "--mem 20G")
