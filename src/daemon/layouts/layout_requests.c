@@ -328,16 +328,13 @@ static void take_done(struct daemon *d, const struct evaluation *k)
     }
 }
 
-/* The slices are offered but not in use. Their scheduler has been notified and withdraws them. */
-static bool only_offered(const struct evaluation *k)
+/* A GPU's slices are offered but not in use. Their scheduler is notified and withdraws them. */
+static bool awaits_withdrawal(const struct evaluation *k)
 {
-    bool some = false;
-    for (size_t i = 0; i < k->count; i++) {
-        if (k->rules[i] && k->changes[i].verdict == LAYOUT_BUSY && !k->changes[i].offered)
-            return false;
-        some = some || (k->rules[i] && k->changes[i].offered);
-    }
-    return some;
+    for (size_t i = 0; i < k->count; i++)
+        if (k->rules[i] && k->changes[i].offered)
+            return true;
+    return false;
 }
 
 static const char *first_why(const struct evaluation *k, enum layout_verdict v)
@@ -369,7 +366,7 @@ static void finish_without_steps(struct daemon *d, const struct evaluation *k)
         finish_request(d, LAYOUT_NO_RESET, first_why(k, worst));
     else if (worst != LAYOUT_BUSY)
         finish_request(d, some ? LAYOUT_PARTLY : LAYOUT_REFUSED, first_why(k, worst));
-    else if (!l->order.wait && !only_offered(k))
+    else if (!l->order.wait && !awaits_withdrawal(k))
         finish_request(d, some ? LAYOUT_PARTLY : LAYOUT_IN_USE, first_why(k, worst));
 }
 
@@ -445,7 +442,10 @@ void layout_requests_on_reconfig_done(struct daemon *d, const struct reconfig *o
     }
 }
 
-/* Marks the slices that the plan removes; if busy ones prevent a plan, those of an idle GPU. */
+/*
+ * Marks the slices that the plan removes. If busy ones prevent a plan, a request that waits marks
+ * those of an idle GPU, and any other request leaves this GPU in service.
+ */
 static void mark_waiting(struct daemon *d, struct inventory_gpu *c, const struct layout_rule *w)
 {
     struct inventory_gpu empty = *c;
@@ -458,7 +458,7 @@ static void mark_waiting(struct daemon *d, struct inventory_gpu *c, const struct
     empty.holder.kind = HOLDER_NOBODY;
     empty.share_count = 0;
     layout_plan(c, w, &ch);
-    if (ch.verdict != LAYOUT_TO_DO) {
+    if (ch.verdict != LAYOUT_TO_DO && d->layouts->order.wait) {
         layout_change_done(&ch);
         ch = (struct layout_change)LAYOUT_CHANGE_INIT;
         layout_plan(&empty, w, &ch);

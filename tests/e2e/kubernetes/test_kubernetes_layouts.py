@@ -21,17 +21,17 @@ NODE = {
 
 def layout(box, slices):
     path = box.folder / "layout.yaml"
-    path.write_text(f"gpus: [{{gpu: gpu0, mode: slices, slices: {slices}}}]\n")
+    path.write_text(f"gpus: [{{gpu: all, mode: slices, slices: {slices}}}]\n")
     return path
 
 
 @pytest.fixture
 def serve(box, kubelet):
-    """Starts divvyd and the plugin on an A100 with these slices, and waits for `count` of `resource`."""
+    """Starts divvyd and the plugin on A100s with these slices, and waits for `count` of `resource`."""
     plugin = Plugin(box)
 
-    def start(slices, resource, count):
-        box.machine.up("a100-80gb:1")
+    def start(slices, resource, count, gpus=1):
+        box.machine.up(f"a100-80gb:{gpus}")
         box.divvy.configure("gpus: {default: {pool: kubernetes}}\ncdi: on\n")
         box.divvy.start()
         box.divvy.run("layout", "apply", "--yes", layout(box, slices))
@@ -61,6 +61,14 @@ def test_three_small_pods_leave_half_of_the_gpu_free(box, kubelet, serve):
     box.divvy.run("layout", "apply", "--yes", layout(box, "{1g.10gb: 3, 4g.40gb: 1}"))
     until(lambda: kubelet.counts("nvidia.com/mig-4g.40gb") == (1, 1), "the large slice is offered")
     assert len(held) == 3 and leases(box.divvy) == held
+
+
+def test_a_busy_gpu_does_not_keep_the_layout_from_an_idle_one(box, kubelet, serve):
+    serve("{2g.20gb: 3}", LARGE, 6, gpus=2)
+    run_pod(kubelet, "ml/chat", LARGE)
+    done = box.divvy.run("layout", "apply", "--yes", layout(box, "{1g.10gb: 7}"), check=False)
+    assert done.returncode != 0 and "ml/chat" in done.stdout
+    until(lambda: (kubelet.counts(SMALL)[1], kubelet.counts(LARGE)[1]) == (7, 3), "only the idle GPU has changed")
 
 
 def test_both_checks_name_the_pod_that_a_layout_waits_for_and_the_way_out(box, kubelet, serve):
