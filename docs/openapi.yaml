@@ -3231,7 +3231,9 @@ components:
           properties:
             state: {type: string, enum: [enforced, removed, failed]}
             why: {type: string, nullable: true, description: The reason for the state failed}
-            gpus: {type: array, items: {type: integer}, description: The GPUs that it closes}
+            gpus: {type: array, items: {type: integer}, description: The GPUs of pool queue that it closes}
+            slurm_gpus: {type: array, items: {type: integer}, description: The GPUs of pool slurm that it closes to logins. Absent if that pool is empty}
+            slurm_open_why: {type: string, nullable: true, description: The reason why it leaves pool slurm open}
         jobs:
           type: object
           description: The number of jobs in each state

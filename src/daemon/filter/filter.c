@@ -12,6 +12,7 @@
 #include "host/filter/discover.h"
 #include "host/filter/drop_ins.h"
 #include "host/filter/host_filter.h"
+#include "host/filter/logins.h"
 
 struct filter_state {
     struct filter_policy policy;
@@ -36,7 +37,7 @@ static void set_problem(struct filter_state *f, const struct err *e)
 
 static bool is_filtered(const struct gpu_record *m)
 {
-    return m->row.pool == POOL_QUEUE && m->seen;
+    return (m->row.pool == POOL_QUEUE || m->row.pool == POOL_SLURM) && m->seen;
 }
 
 static void add_gpu(struct daemon *d, const struct device_numbers *n, const struct gpu_record *m,
@@ -47,9 +48,23 @@ static void add_gpu(struct daemon *d, const struct device_numbers *n, const stru
     /* A GPU that hangs has no minor, and one that is gone may have lost it to another. */
     if (c.minor == UINT32_MAX || !m->present)
         c.minor = filter_gpu_minor(p->driver_root, c.bus_id, UINT32_MAX);
-    filter_policy_add_gpu(p, n, &c, filter_gpu_has_outputs(p->driver_root, c.bus_id));
+    bool outputs = filter_gpu_has_outputs(p->driver_root, c.bus_id);
+    if (m->row.pool == POOL_SLURM) { /* its leases are for jobs, not for their owners' logins */
+        filter_policy_add_slurm_gpu(p, n, &c, outputs);
+        return;
+    }
+    filter_policy_add_gpu(p, n, &c, outputs);
     for (size_t i = 0; (l = leases_next(d, &i));)
         filter_policy_add_lease(p, n, &c, l);
+}
+
+static void spare_slurm(struct daemon *d, struct filter_policy *p)
+{
+    auto_free char *before = text_dup(p->slurm_open_why);
+    filter_logins_spare_slurm(p, d->paths.root);
+    if (p->slurm_open_why[0] && !text_same(p->slurm_open_why, before))
+        log_line(LOG_WARN, "the host-wide device filter leaves pool slurm open, because %s",
+                 p->slurm_open_why);
 }
 
 /* Without a driver the policy stays, so that the GPUs are closed as soon as it is loaded. */
@@ -64,6 +79,7 @@ static void rebuild_policy(struct daemon *d)
     for (size_t i = 0; i < gpus_count(d); i++)
         if (is_filtered(gpus_at(d, i)))
             add_gpu(d, &n, gpus_at(d, i), p);
+    spare_slurm(d, p);
 }
 
 /* Combines the configuration with the saved GPUs and leases, which apply until the first snapshot. */
@@ -87,7 +103,7 @@ static char *describe_inputs(const struct daemon *d)
     struct stat slice;
     const struct lease *l;
     for (size_t i = 0; i < gpus_count(d); i++)
-        text_add(&t, is_filtered(gpus_at(d, i)) ? "+" : "-");
+        text_add(&t, is_filtered(gpus_at(d, i)) ? gpu_pool_name(gpus_at(d, i)->row.pool) : "-");
     for (size_t i = 0; (l = leases_next(d, &i));)
         if (l->state == LEASE_HELD)
             text_addf(&t, " %" PRIu64, l->id);
@@ -234,7 +250,8 @@ json_t *filter_status(struct daemon *d)
     }
     json_t *gpus = json_array();
     for (size_t i = 0; i < f->policy.gpu_count; i++)
-        json_add(gpus, json_integer(f->policy.gpus[i].ordinal));
+        if (!f->policy.gpus[i].logins_only)
+            json_add(gpus, json_integer(f->policy.gpus[i].ordinal));
     json_decref(f->status);
     f->status = json_object();
     json_put_text(f->status, "state",
@@ -243,6 +260,7 @@ json_t *filter_status(struct daemon *d)
                                   : "enforced");
     json_put_text(f->status, "why", f->problem.code ? f->problem.text : NULL);
     json_put(f->status, "gpus", gpus);
+    filter_policy_put_slurm(f->status, &f->policy);
     return f->status;
 }
 

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/proc.h"
 #include "host/grant/render_nodes.h"
 
@@ -87,12 +88,37 @@ int filter_gpu_access(const struct filter_policy *p, const struct filter_gpu *g)
 
 /* ---- cgroups ---- */
 
-static void add_cgroup(struct filter_rules *r, const char *mount, const char *path)
+/* 0 if it does not exist. */
+static uint64_t cgroup_id(const char *mount, const char *path)
 {
     struct stat st;
     auto_free char *directory = file_under(mount, path);
-    if (stat(directory, &st) == 0)
-        filter_rules_add_cgroup(r, path, st.st_ino);
+    return stat(directory, &st) == 0 ? st.st_ino : 0;
+}
+
+static void add_cgroup(struct filter_rules *r, const char *mount, const char *path)
+{
+    uint64_t id = cgroup_id(mount, path);
+    if (id)
+        filter_rules_add_cgroup(r, path, id);
+}
+
+/* sshd and cron keep a session in their own unit unless PAM moves it to user.slice. */
+static bool is_login_unit(const char *unit)
+{
+    static const char *const units[] = { "user.slice",   "ssh.service",   "sshd.service",
+                                         "cron.service", "crond.service", "atd.service" };
+    for (size_t i = 0; i < ARRAY_LEN(units); i++)
+        if (text_same(unit, units[i]))
+            return true;
+    return false;
+}
+
+static void add_login(struct filter_rules *r, const char *mount, const char *path)
+{
+    uint64_t id = cgroup_id(mount, path);
+    if (id)
+        filter_rules_add_login(r, path, id);
 }
 
 static void add_children(const char *mount, const char *parent, char ***paths)
@@ -123,10 +149,15 @@ char **filter_unit_cgroups(const char *scope)
 static void add_units(struct filter_rules *r, const struct filter_policy *p, const char *mount)
 {
     char **paths = filter_unit_cgroups(p->scope);
-    for (char **path = paths; path && *path; path++)
+    for (char **path = paths; path && *path; path++) {
         if (filter_policy_has_unit(p, filter_cgroup_unit(*path)))
             add_cgroup(r, mount, *path);
+        if (r->slurm_gpu_count && is_login_unit(filter_cgroup_unit(*path)))
+            add_login(r, mount, *path);
+    }
     strv_free(paths);
+    if (!r->login_count && !text_same(p->scope, "/")) /* a trial, such as on one user's slice */
+        filter_rules_close_slurm_gpus(r);
 }
 
 /* ---- the console ---- */

@@ -1,5 +1,6 @@
 /*
- * host_filter.h - the host-wide device filter, which reserves the GPUs in pool queue for jobs.
+ * host_filter.h - the host-wide device filter, which reserves the GPUs in pool queue for jobs, and
+ * keeps logins off those in pool slurm.
  *
  * It is one BPF program on the root cgroup. The cgroup holds the program, so no process has to stay
  * alive. The program's name contains a hash of its instructions: that identifies it among the

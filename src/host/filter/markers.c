@@ -24,7 +24,8 @@ static int open_cgroup(const char *mount, const char *path)
 
 int filter_markers_create_map(int *ret_fd, struct err *e)
 {
-    return device_program_create_per_cpu_array(FILTER_MARKER_SLOTS, ret_fd, e);
+    return device_program_create_per_cpu_array(FILTER_MARKER_KINDS * FILTER_MARKER_SLOTS, ret_fd,
+                                               e);
 }
 
 static int attach_to(const char *mount, const char *path, int marker, struct err *e)
@@ -37,20 +38,29 @@ static int attach_to(const char *mount, const char *path, int marker, struct err
     return r == 0 || r == -ENOENT ? 0 : err_set(e, r, "cgroup %s: %s", path, why.text);
 }
 
-int filter_markers_attach(const struct filter_policy *p, const struct filter_rules *r,
-                          const char *filter_name, int map, struct err *e)
+static int attach_kind(const struct filter_policy *p, const struct filter_rules *r,
+                       enum filter_marker kind, const char *filter_name, int map, struct err *e)
 {
+    const struct filter_cgroup *cgroups = kind == FILTER_MARKER_LOGIN ? r->logins : r->cgroups;
+    size_t cgroup_count = kind == FILTER_MARKER_LOGIN ? r->login_count : r->cgroup_count;
     char name[BPF_OBJ_NAME_LEN];
     size_t count = 0;
     auto_free char *mount = filter_cgroup_mount();
-    auto_free struct bpf_insn *insns = filter_marker_program(map, &count);
+    auto_free struct bpf_insn *insns = filter_marker_program(map, kind, &count);
     auto_close int marker = -1;
     marker_name(filter_name, name);
     int result = device_program_load(name, insns, count, &marker, e);
-    for (size_t i = 0; result == 0 && mount && i < r->cgroup_count; i++)
-        if (filter_cgroup_within(r->cgroups[i].path, p->scope))
-            result = attach_to(mount, r->cgroups[i].path, marker, e);
+    for (size_t i = 0; result == 0 && mount && i < cgroup_count; i++)
+        if (filter_cgroup_within(cgroups[i].path, p->scope))
+            result = attach_to(mount, cgroups[i].path, marker, e);
     return result;
+}
+
+int filter_markers_attach(const struct filter_policy *p, const struct filter_rules *r,
+                          const char *filter_name, int map, struct err *e)
+{
+    int result = attach_kind(p, r, FILTER_MARKER_ALLOWED, filter_name, map, e);
+    return result < 0 ? result : attach_kind(p, r, FILTER_MARKER_LOGIN, filter_name, map, e);
 }
 
 static void detach_from(const char *mount, char *const *paths, const char *keep)

@@ -6,6 +6,7 @@
  * before those of its ancestors, on one CPU. The marker writes the ID of the caller's cgroup to a
  * per-CPU array, and the filter admits a caller whose ID it finds there. An old entry admits nobody
  * else, since a cgroup cannot be moved. Each version of the filter has a new array and new markers.
+ * The cgroups of logins get a second kind of marker, which writes to another part of the array.
  *
  *     filter_markers_create_map(&map, e);
  *     filter_markers_attach(&policy, &rules, name, map, e);
@@ -20,7 +21,7 @@
 /* The caller closes *ret_fd. The programs keep the array alive. */
 int filter_markers_create_map(int *ret_fd, struct err *e);
 
-/* Attaches a marker for the filter program `filter_name` to each allowed cgroup that still exists. */
+/* Attaches a marker for the filter program `filter_name` to each of the rules' cgroups that exists. */
 int filter_markers_attach(const struct filter_policy *p, const struct filter_rules *r,
                           const char *filter_name, int map, struct err *e);
 

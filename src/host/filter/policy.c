@@ -109,25 +109,47 @@ static bool is_display_server(const struct gpu_process *process)
            service->display && process->uid != 0 && process->uid != (uid_t)-1;
 }
 
-void filter_policy_add_gpu(struct filter_policy *p, const struct device_numbers *n,
-                           const struct gpu *c, bool outputs)
+static struct filter_gpu *add_node(struct filter_policy *p, const struct device_numbers *n,
+                                   const struct gpu *c, bool outputs)
 {
-    AUTO(grant) struct grant all = GRANT_INIT;
-    if (c->minor == UINT32_MAX)
-        return;
     ARRAY_ROOM(p->gpus, p->gpu_alloc, p->gpu_count + 1);
     struct filter_gpu *g = &p->gpus[p->gpu_count++];
     *g = (struct filter_gpu){
         .ordinal = c->ordinal, .major = n->nvidia_major, .minor = c->minor, .outputs = outputs
     };
     text_fit(g->bus_id, sizeof g->bus_id, c->bus_id);
-    grant_capabilities(n, c, NOT_AN_INSTANCE, &all);
-    for (size_t i = 0; i < all.count; i++)
-        add_capability(p, &all.nodes[i]);
     auto_free char *why = text_fmt("display server on gpu%u", c->ordinal);
     for (size_t i = 0; outputs && i < c->process_count; i++)
         if (is_display_server(&c->processes[i]))
             add_grant(p, g->major, g->minor, c->processes[i].uid, why);
+    return g;
+}
+
+void filter_policy_add_gpu(struct filter_policy *p, const struct device_numbers *n,
+                           const struct gpu *c, bool outputs)
+{
+    AUTO(grant) struct grant all = GRANT_INIT;
+    if (c->minor == UINT32_MAX)
+        return;
+    add_node(p, n, c, outputs);
+    grant_capabilities(n, c, NOT_AN_INSTANCE, &all);
+    for (size_t i = 0; i < all.count; i++)
+        add_capability(p, &all.nodes[i]);
+}
+
+void filter_policy_add_slurm_gpu(struct filter_policy *p, const struct device_numbers *n,
+                                 const struct gpu *c, bool outputs)
+{
+    if (c->minor != UINT32_MAX)
+        add_node(p, n, c, outputs)->logins_only = true;
+}
+
+bool filter_policy_has_slurm_gpus(const struct filter_policy *p)
+{
+    for (size_t i = 0; i < p->gpu_count; i++)
+        if (p->gpus[i].logins_only)
+            return true;
+    return false;
 }
 
 static void add_allocation(struct filter_policy *p, const struct device_numbers *n,

@@ -6,7 +6,7 @@
  *
  * Only a GPU's own nodes are closed: /dev/nvidiaN and the capabilities of its MIG instances.
  * nvidiactl, nvidia-uvm and /dev/dri give no access to a GPU without them, and other GPUs and the
- * console need those.
+ * console need those. A GPU of pool slurm is closed only to logins (logins.h).
  *
  *     AUTO(filter_policy) struct filter_policy p = FILTER_POLICY_INIT;
  *     filter_policy_add_units(&p, &config);
@@ -24,7 +24,8 @@
 struct filter_gpu {
     uint32_t ordinal, major, minor;
     char bus_id[GPU_BUS_ID_SIZE];
-    bool outputs; /* it can drive a display */
+    bool outputs;     /* it can drive a display */
+    bool logins_only; /* it is in pool slurm */
 };
 
 /* Devices that one user may open from anywhere. */
@@ -46,6 +47,7 @@ struct filter_policy {
     size_t grant_count, grant_alloc;
     char **job_cgroups; /* the parents of all jobs and MPS servers */
     char **units;
+    char slurm_open_why[128]; /* why the GPUs of pool slurm are omitted; "" if they are not */
 };
 
 #define FILTER_POLICY_INIT                                                                         \
@@ -71,6 +73,10 @@ bool filter_policy_has_unit(const struct filter_policy *p, const char *unit);
  */
 void filter_policy_add_gpu(struct filter_policy *p, const struct device_numbers *n,
                            const struct gpu *c, bool outputs);
+/* The same for a GPU of pool slurm. Its slices are of no use without the GPU's own node. */
+void filter_policy_add_slurm_gpu(struct filter_policy *p, const struct device_numbers *n,
+                                 const struct gpu *c, bool outputs);
+bool filter_policy_has_slurm_gpus(const struct filter_policy *p);
 /*
  * Opens what a held lease has of this GPU to its user or, if it names none, to its creator. A slice
  * is opened only while it exists.
@@ -88,6 +94,9 @@ void filter_policy_forget_boot(struct filter_policy *p);
 
 /* Appends "gpu0, gpu1 and gpu3", or "no GPU". */
 void filter_policy_format_gpus(struct text *t, const struct filter_policy *p);
+
+/* Adds "slurm_gpus" and "slurm_open_why" to a status or report, if pool slurm has a GPU. */
+void filter_policy_put_slurm(json_t *j, const struct filter_policy *p);
 
 json_t *filter_policy_to_json(const struct filter_policy *p);
 /* Fills `ret` only on success. -EINVAL. */

@@ -1,11 +1,13 @@
-/* The saved form of the filter's policy. */
+/* The saved form of the filter's policy, and its part of a status. */
 #include "host/filter/policy.h"
 
 #include <limits.h>
 
 #include "base/parse/json_table.h"
 
-#define POLICY_VERSION 1
+#define POLICY_VERSION 2
+/* Older releases refuse version 2. They would otherwise close pool slurm to Slurm's jobs. */
+#define VERSION_WITHOUT_SLURM 1
 #define ITEMS_MAX 8192u
 #define NAMES_MAX 1024u
 
@@ -29,6 +31,7 @@ static const struct json_row gpu_rows[] = {
     { "major", GPU(major), JSON_REQUIRED },
     { "minor", GPU(minor), JSON_REQUIRED },
     { "outputs", GPU(outputs) },
+    { "logins_only", GPU(logins_only) },
     { NULL },
 };
 
@@ -48,13 +51,26 @@ static const struct json_row policy_rows[] = {
     { "grants", LIST(grants, grant_count, grant_alloc), .rows = grant_rows },
     { "job_cgroups", POLICY(job_cgroups), .max = NAMES_MAX },
     { "units", POLICY(units), .max = NAMES_MAX },
+    { "slurm_open_why", JSON_AT(struct filter_policy, slurm_open_why) },
     { NULL },
 };
+
+void filter_policy_put_slurm(json_t *j, const struct filter_policy *p)
+{
+    if (!filter_policy_has_slurm_gpus(p) && !p->slurm_open_why[0])
+        return;
+    json_t *gpus = json_array();
+    for (size_t i = 0; i < p->gpu_count; i++)
+        if (p->gpus[i].logins_only)
+            json_add(gpus, json_integer(p->gpus[i].ordinal));
+    json_put(j, "slurm_gpus", gpus);
+    json_put_text(j, "slurm_open_why", p->slurm_open_why[0] ? p->slurm_open_why : NULL);
+}
 
 json_t *filter_policy_to_json(const struct filter_policy *p)
 {
     json_t *j = json_object();
-    json_put_u64(j, "v", POLICY_VERSION);
+    json_put_u64(j, "v", filter_policy_has_slurm_gpus(p) ? POLICY_VERSION : VERSION_WITHOUT_SLURM);
     json_table_put(j, policy_rows, p);
     return j;
 }

@@ -3,7 +3,7 @@
  *
  * A closed device can be opened by real UID 0, by a user with a grant for it, and by any process in
  * or below an allowed cgroup. Other devices and mknod, which nvidia-modprobe needs, are not
- * filtered.
+ * filtered. A GPU of pool slurm counts as closed only for a process in or below a login's cgroup.
  *
  *     AUTO(filter_rules) struct filter_rules r = FILTER_RULES_INIT;
  *     filter_rules_add_policy(&r, &policy);
@@ -28,10 +28,14 @@ struct filter_cgroup {
 struct filter_rules {
     struct device_filter_range *closed;
     size_t closed_count, closed_alloc;
+    struct device_filter_range *slurm_gpus;
+    size_t slurm_gpu_count, slurm_gpu_alloc;
     struct filter_grant *grants;
     size_t grant_count, grant_alloc;
     struct filter_cgroup *cgroups;
     size_t cgroup_count, cgroup_alloc;
+    struct filter_cgroup *logins;
+    size_t login_count, login_alloc;
 };
 
 #define FILTER_RULES_INIT                                                                          \
@@ -46,6 +50,9 @@ void filter_rules_add_policy(struct filter_rules *r, const struct filter_policy 
 void filter_rules_add_console_user(struct filter_rules *r, const struct filter_policy *p,
                                    uid_t uid);
 void filter_rules_add_cgroup(struct filter_rules *r, const char *path, uint64_t id);
+void filter_rules_add_login(struct filter_rules *r, const char *path, uint64_t id);
+/* Treats every process as a login. */
+void filter_rules_close_slurm_gpus(struct filter_rules *r);
 
 /* The path of a unit's cgroup among the rules, or NULL. Borrowed. */
 const char *filter_rules_unit_cgroup(const struct filter_rules *r, const char *unit);
@@ -63,13 +70,14 @@ bool filter_rules_allow(const struct filter_rules *r, uint32_t major, uint32_t m
 struct bpf_insn *filter_rules_program(const struct filter_rules *r, size_t *ret_count);
 
 /*
- * The same for kernels before 6.1, and the marker that it needs on each allowed cgroup; see
- * markers.h. `map` has FILTER_MARKER_SLOTS values, so that a caller that preempts another between
- * the two programs is unlikely to overwrite its entry.
+ * The same for kernels before 6.1, and the markers that it needs on each allowed cgroup and each
+ * login's; see markers.h. `map` has FILTER_MARKER_SLOTS values for each kind of marker, so that a
+ * caller that preempts another between the two programs is unlikely to overwrite its entry.
  */
 #define FILTER_MARKER_SLOTS 61
+enum filter_marker { FILTER_MARKER_ALLOWED, FILTER_MARKER_LOGIN, FILTER_MARKER_KINDS };
 struct bpf_insn *filter_rules_marked_program(const struct filter_rules *r, int map,
                                              size_t *ret_count);
-struct bpf_insn *filter_marker_program(int map, size_t *ret_count);
+struct bpf_insn *filter_marker_program(int map, enum filter_marker kind, size_t *ret_count);
 
 #endif

@@ -1,5 +1,7 @@
 """The host-wide device filter. tests/peers has the reference servers, and tests/long/vm/machine the root cgroup."""
 import json
+import shutil
+import subprocess
 
 import pytest
 
@@ -41,6 +43,67 @@ def test_a_user_cannot_open_a_gpu_until_the_filter_is_removed(box):
         assert not may_open()
         assert divvy.json("filter", "remove") == {"state": "removed"}
         assert may_open()
+
+
+class SlurmNode:
+    """gpu0 is in pool queue, and gpu1 in pool slurm."""
+
+    def __init__(self, box, subtree):
+        self.subtree, self.nodes = subtree, box.machine.folder / "root/dev"
+        box.machine.up("a100-80gb:2")
+        self.divvy = box.divvy
+        self.divvy.configure(subtree.config("action: refuse"))
+        self.divvy.start()
+        self.divvy.run("pool", "gpu0", "queue")
+        self.divvy.run("pool", "gpu1", "slurm")
+
+    def open_gpus(self, cgroup):
+        said = [harness.run(*self.subtree.enter(cgroup), *NOBODY, "cat", self.nodes / f"nvidia{gpu}",
+                            env={"PATH": "/usr/bin:/bin"}, check=False).stderr for gpu in (0, 1)]
+        assert all("not permitted" in text or "No such device" in text for text in said), said
+        return [gpu for gpu in (0, 1) if "No such device" in said[gpu]]
+
+    def wait_for_logins(self, gpus):
+        harness.until(lambda: self.open_gpus("user.slice/session-1.scope") == gpus, f"a login can open {gpus}")
+
+
+@pytest.mark.root
+def test_pool_slurm_is_closed_to_logins_but_not_to_slurms_jobs(box):
+    with filtered_cgroup() as subtree:
+        logins = "user.slice/session-1.scope", "system.slice/ssh.service", "system.slice/cron.service"
+        for cgroup in logins:
+            subtree.enter(cgroup)
+        node = SlurmNode(box, subtree)
+        node.wait_for_logins([])
+        for report in (node.divvy.json("status")["filter"], node.divvy.json("filter"), node.divvy.json("filter", "dry-run")):
+            assert (report["gpus"], report["slurm_gpus"], report["slurm_open_why"]) == ([0], [1], None)
+        node.divvy.kill()
+        node.divvy.run("filter", "refresh")
+        assert [node.open_gpus(cgroup) for cgroup in logins] == [[], [], []]
+        assert node.open_gpus("system.slice/slurmd.service") == [1]  # in the hybrid layout
+        assert node.open_gpus("system.slice/gpu01_slurmstepd.scope/job_1/step_extern") == [1]
+
+
+@pytest.mark.slow
+@pytest.mark.root
+def test_pool_slurm_stays_open_while_slurms_work_can_be_in_a_login(box):
+    with filtered_cgroup() as subtree:
+        login = subtree.enter("user.slice/session-2.scope")
+        pam = box.divvy.root / "etc/pam.d/sshd"
+        pam.parent.mkdir(parents=True)
+        pam.write_text("# account required pam_slurm_adopt.so\n")
+        slurmd = shutil.copy("/bin/cat", box.folder / "slurmd")
+        with subprocess.Popen([*login, *NOBODY, slurmd], stdin=subprocess.PIPE):  # only root's counts
+            node = SlurmNode(box, subtree)
+            node.wait_for_logins([])
+        with subprocess.Popen([*login, slurmd], stdin=subprocess.PIPE):
+            node.wait_for_logins([1])
+            assert "start slurmd with systemctl" in " ".join(node.divvy.run("filter").stdout.split())
+        node.wait_for_logins([])
+        pam.write_text("account required pam_slurm_adopt.so\n")
+        node.wait_for_logins([1])
+        assert "pam_slurm_adopt" in node.divvy.json("filter", "dry-run")["slurm_open_why"]
+        assert "pool slurm is open to logins" in " ".join(node.divvy.run("status").stdout.split())
 
 
 @pytest.mark.root

@@ -71,9 +71,15 @@ static void row_filter(struct table *t, const struct daemon_view *v)
     if (!v->filter)
         return;
     bool enforced = text_same(json_string_value(json_object_get(v->filter, "state")), "enforced");
-    row(t, "filter",
-        enforced ? "the GPUs in pool queue are reserved for jobs (see divvy filter)"
-                 : "not enforced");
+    const char *slurm_open_why = json_string_value(json_object_get(v->filter, "slurm_open_why"));
+    AUTO(text) struct text words = TEXT_INIT;
+    text_add(&words, "the GPUs in pool queue are reserved for jobs");
+    if (json_array_size(json_object_get(v->filter, "slurm_gpus")))
+        text_add(&words, ", and pool slurm is closed to logins");
+    else if (slurm_open_why)
+        text_add(&words, ", but pool slurm is open to logins");
+    text_add(&words, " (see divvy filter)");
+    row(t, "filter", enforced ? words.buf : "not enforced");
     if (!enforced)
         table_set_colour(t, COLOUR_BAD);
 }

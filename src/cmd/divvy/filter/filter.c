@@ -15,7 +15,7 @@
 
 static const char doc[] =
     "Show, try out or remove the host-wide device filter, which reserves the GPUs in pool queue "
-    "for jobs.\v"
+    "for jobs, and keeps logins off those in pool slurm.\v"
     "  show            show the filter and who passes it (the default)\n"
     "  dry-run         list what divvy.yaml's filter would block\n"
     "  remove          remove it, also while divvyd is down (root)\n"

@@ -11,6 +11,7 @@
 #include "host/driver/gpu_openers.h"
 #include "host/filter/discover.h"
 #include "host/filter/host_filter.h"
+#include "host/filter/logins.h"
 
 /* ---- JSON ---- */
 
@@ -53,9 +54,11 @@ static json_t *describe(const struct filter_policy *p, const struct filter_rules
 {
     json_t *j = json_object(), *gpus = json_array();
     for (size_t i = 0; i < p->gpu_count; i++)
-        json_add(gpus, json_integer(p->gpus[i].ordinal));
+        if (!p->gpus[i].logins_only)
+            json_add(gpus, json_integer(p->gpus[i].ordinal));
     json_put_text(j, "cgroup", p->scope);
     json_put(j, "gpus", gpus);
+    filter_policy_put_slurm(j, p);
     json_put(j, "units", units_json(p, r));
     json_put(j, "users", users_json(r));
     return j;
@@ -77,6 +80,8 @@ static void add_allowed(const struct session *s, const json_t *j, struct text *o
     table_column(&t, "DETAILS", TABLE_WRAP);
     add_row(&t, "jobs", "their own GPUs");
     add_row(&t, "root", "every GPU");
+    if (json_array_size(json_object_get(j, "slurm_gpus")))
+        add_row(&t, "all but logins and cron jobs", "the GPUs in pool slurm");
     for (size_t i = 0; i < json_array_size(units); i++) {
         const json_t *unit = json_array_get(units, i);
         add_row(&t, json_get_text(unit, "unit"),
@@ -96,6 +101,8 @@ static void add_heading(struct text *out, const char *start, const struct filter
     if (!text_same(p->scope, "/"))
         text_addf(out, " within cgroup %s", p->scope);
     text_add(out, ".\n");
+    if (p->slurm_open_why[0])
+        text_addf(out, "Pool slurm stays open, because %s.\n", p->slurm_open_why);
 }
 
 static void add_blocked(const struct session *s, const json_t *blocked, struct text *out)
@@ -226,14 +233,20 @@ static int begin_policy(struct client *c, const char *root, struct dry_run *d, s
     return 0;
 }
 
-static void add_gpu(struct filter_policy *p, const struct device_numbers *n, struct gpu *c,
-                    const json_t *leases)
+static void add_gpu(struct filter_policy *p, const struct device_numbers *n,
+                    struct inventory_gpu *row, const json_t *leases)
 {
+    struct gpu *c = &row->gpu;
+    bool outputs = filter_gpu_has_outputs(p->driver_root, c->bus_id);
     /* The API reports exempt processes as managed. */
     for (size_t i = 0; i < c->process_count; i++)
         if (c->processes[i].ownership == OWNERSHIP_MANAGED)
             c->processes[i].ownership = OWNERSHIP_EXEMPT;
-    filter_policy_add_gpu(p, n, c, filter_gpu_has_outputs(p->driver_root, c->bus_id));
+    if (row->pool == POOL_SLURM)
+        filter_policy_add_slurm_gpu(p, n, c, outputs);
+    if (row->pool != POOL_QUEUE)
+        return;
+    filter_policy_add_gpu(p, n, c, outputs);
     for (size_t i = 0; i < json_array_size(leases); i++) {
         AUTO(lease) struct lease l = { .id = 0 };
         if (lease_from_json(json_array_get(leases, i), &l, NULL) == 0)
@@ -255,8 +268,8 @@ static int plan(struct client *c, const char *root, struct dry_run *d, struct er
     if (r < 0)
         return r;
     for (size_t i = 0; i < d->inv.gpu_count; i++)
-        if (d->inv.gpus[i].pool == POOL_QUEUE)
-            add_gpu(&d->policy, &n, &d->inv.gpus[i].gpu, json_object_get(leases, "leases"));
+        add_gpu(&d->policy, &n, &d->inv.gpus[i], json_object_get(leases, "leases"));
+    filter_logins_spare_slurm(&d->policy, root);
     filter_discover_rules(&d->policy, &d->rules);
     if (!d->obstacle.code && geteuid() == 0)
         (void)host_filter_probe(&d->policy, &d->obstacle); /* as above */

@@ -18,7 +18,8 @@ static void try_gpu(const struct filter_policy *p, const struct filter_rules *ru
                     const struct filter_gpu *g, const char *cgroup, struct verify_finding *f)
 {
     if (filter_rules_allow(rules, g->major, g->minor, getuid(), cgroup)) {
-        record(f, VERIFY_NOT_PROVED, g, " is meant to be open to this session");
+        if (!g->logins_only) /* a session that is no login can still prove pool queue */
+            record(f, VERIFY_NOT_PROVED, g, " is meant to be open to this session");
         return;
     }
     int r = filter_gpu_access(p, g);
