@@ -27,6 +27,7 @@ struct survey {
     uint32_t release;
     struct divvyd_config config; /* of the first */
     struct text omissions;       /* the settings of the others, where they differ */
+    struct slurm_unmanaged unmanaged;
 };
 
 static void survey_done(struct survey *v)
@@ -127,6 +128,7 @@ static int read_server(struct survey *v, size_t i, const char *path, const char 
                     name);
     if (moves)
         plan_move(&v->nodes[i].inventory);
+    slurm_unmanaged_add_server(&v->unmanaged, &config, &v->nodes[i].inventory);
     if (i == 0)
         v->config = config;
     else
@@ -214,6 +216,7 @@ static int generate(const struct session *s, const struct survey *v, bool with_i
     if (r == 0 && with_installer)
         slurm_installer_add(&cluster, ret);
     text_add(&script, v->omissions.buf);
+    slurm_omissions_add_unmanaged(&script, &v->unmanaged);
     if (r == 0)
         print_omissions(script.buf);
     while (ret->name)

@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/macros.h"
+#include "slurm/conf/allocatable_gres_counts.h"
 
 void slurm_omission_add(struct text *t, const char *what, const char *name)
 {
@@ -67,4 +68,42 @@ void slurm_omissions_add(struct text *t, const struct divvyd_config *c)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         if (rows[i].applies)
             slurm_omission_add(t, rows[i].what, "");
+}
+
+static bool has_plain_gpus(const struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inv->gpus[i].pool == POOL_SLURM && slurm_allocates_gpu(&inv->gpus[i], true))
+            return true;
+    return false;
+}
+
+void slurm_unmanaged_add_server(struct slurm_unmanaged *u, const struct divvyd_config *c,
+                                const struct inventory *inv)
+{
+    u->has_plain_gpus |= has_plain_gpus(inv);
+    u->has_open_plain_gpus |= has_plain_gpus(inv) && !c->unmanaged.refuse;
+    u->refuses |= c->unmanaged.refuse;
+    u->terminates |= c->unmanaged.action == UNMANAGED_END;
+}
+
+void slurm_omissions_add_unmanaged(struct text *t, const struct slurm_unmanaged *u)
+{
+    if (u->has_plain_gpus)
+        slurm_omission_add(t,
+                           "waiting for work outside the queue; Slurm starts jobs on a plain GPU "
+                           "that such work uses, and they can run out of memory.",
+                           u->has_open_plain_gpus
+                               ? "To prevent this, add 'unmanaged: {action: refuse}' to each "
+                                 "divvy.yaml, or give Divvy the GPUs that people use directly"
+                               : "Give Divvy the GPUs that such work can still reach");
+    if (u->refuses)
+        slurm_omission_add(t,
+                           "the device filter for programs of system services, such as a notebook "
+                           "server; it keeps only logins and cron jobs off Slurm's GPUs. Check it "
+                           "afterwards with: divvy filter",
+                           "");
+    if (u->terminates)
+        slurm_omission_add(t, "the warning and termination of work outside the queue", "");
+    slurm_omission_add(t, "the fair-share charge for work outside the queue", "");
 }
