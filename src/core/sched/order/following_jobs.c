@@ -5,11 +5,14 @@
 #include "base/macros.h"
 #include "core/plan/fit_test.h"
 #include "core/plan/fit_together.h"
+#include "core/sched/blocked_capacity.h"
+#include "core/sched/passes/start_checks.h"
 
 /* The first jobs of the queries with one signature. */
 struct equivalent_followers {
     uint64_t signature;
-    size_t most; /* 0: the request does not fit now */
+    int64_t longest_us; /* the longest time limit that the GPUs allow; 0: none */
+    size_t most;
     size_t count, next;
     struct entry *jobs[FIT_TOGETHER_MAX];
 };
@@ -18,9 +21,42 @@ struct listing {
     struct sched *s;
     const struct inventory *inv;
     const struct entry *starting;
-    uint64_t room_ppm;
-    int64_t now_us;
+    uint64_t movable, room_ppm;
+    struct now now;
 };
+
+static bool fits_at_level(const struct listing *l, const struct fit_query *q, size_t level)
+{
+    const struct reservation_window run = {
+        .from_us = l->now.boot_us,
+        .until_us = later(l->now.boot_us, reservation_level_us(l->s, level, l->now)),
+        .without = SIZE_MAX,
+        .first = SIZE_MAX,
+        .skipped = l->movable,
+        .now = true,
+        .user = query_window_user(q),
+    };
+    struct reserved_capacity *kept = reserved_capacity_scratch(l->s, l->inv);
+    reserved_capacity_compute(l->s, l->inv, &run, kept);
+    return search_fits(l->inv, &q->request, &(struct place_rules){ .reserved = kept },
+                       (struct search_view){ .at_boot_us = INT64_MIN });
+}
+
+/* Returns the longest time limit with which the query fits beside the reservations, or 0. */
+static int64_t longest_on_gpus_us(const struct listing *l, const struct fit_query *q)
+{
+    if (!search_fits(l->inv, &q->request, NULL, (struct search_view){ .at_boot_us = INT64_MIN }))
+        return 0;
+    size_t fitting = 0, end = reservation_level(l->s, l->inv, INT64_MAX, l->now) + 1;
+    while (fitting < end) { /* if a time limit fits, every shorter one does */
+        size_t mid = fitting + (end - fitting) / 2;
+        if (fits_at_level(l, q, mid))
+            fitting = mid + 1;
+        else
+            end = mid;
+    }
+    return fitting ? reservation_level_us(l->s, fitting - 1, l->now) : 0;
+}
 
 static struct equivalent_followers *list_for(const struct listing *l, struct following_jobs *f,
                                              const struct fit_query *q)
@@ -31,8 +67,8 @@ static struct equivalent_followers *list_for(const struct listing *l, struct fol
     ARRAY_ROOM(f->lists, f->alloc, f->count + 1);
     struct equivalent_followers *list = &f->lists[f->count++];
     list->signature = q->signature;
-    if (search_fits(l->inv, &q->request, NULL, (struct search_view){ .at_boot_us = INT64_MIN }))
-        list->most = MIN_OF(l->room_ppm / q->need.mem_ppm, (uint64_t)FIT_TOGETHER_MAX);
+    list->longest_us = longest_on_gpus_us(l, q);
+    list->most = MIN_OF(l->room_ppm / q->need.mem_ppm, (uint64_t)FIT_TOGETHER_MAX);
     return list;
 }
 
@@ -40,14 +76,14 @@ static bool has_place_for(const struct listing *l, const struct equivalent_follo
                           struct entry *e)
 {
     return list->count < list->most ||
-           priority_before(l->s, e, list->jobs[list->count - 1], l->now_us);
+           priority_before(l->s, e, list->jobs[list->count - 1], l->now.boot_us);
 }
 
 static void insert(const struct listing *l, struct equivalent_followers *list, struct entry *e)
 {
     list->count += list->count < list->most;
     size_t at = list->count - 1;
-    for (; at && priority_before(l->s, e, list->jobs[at - 1], l->now_us); at--)
+    for (; at && priority_before(l->s, e, list->jobs[at - 1], l->now.boot_us); at--)
         list->jobs[at] = list->jobs[at - 1];
     list->jobs[at] = e;
 }
@@ -81,21 +117,21 @@ static void offer_query(const struct listing *l, struct following_jobs *f, struc
     fit_query_refresh(l->s, l->inv, q);
     if (!q->need.mem_ppm || q->need.mem_ppm > l->room_ppm)
         return;
-    enum fit_result result = fit_query_result(l->s, q);
-    if (result == FIT_NOT_NOW || result == FIT_NEVER)
-        return;
-    int64_t longest_us = result == FIT_SHORT_ONLY ? q->short_us : INT64_MAX;
     struct equivalent_followers *list = list_for(l, f, q);
+    if (!list->longest_us)
+        return;
+    int64_t node_us = pass_node_runtime_us(l->s, l->inv, q, NULL, NODE_VIEW_ALL, l->now);
+    int64_t longest_us = MIN_OF(list->longest_us, node_us);
     struct job_group *g;
-    for (size_t i = 0; list->most && (g = heap_next_at_most(&q->waiting, longest_us, &i));)
+    for (size_t i = 0; longest_us && (g = heap_next_at_most(&q->waiting, longest_us, &i));)
         offer_group(l, list, g, longest_us);
 }
 
 struct following_jobs following_jobs_list(struct sched *s, const struct inventory *inv,
-                                          const struct entry *starting, uint64_t room_ppm,
-                                          struct now now)
+                                          const struct entry *starting, uint64_t movable,
+                                          uint64_t room_ppm, struct now now)
 {
-    const struct listing l = { s, inv, starting, room_ppm, now.boot_us };
+    const struct listing l = { s, inv, starting, movable, room_ppm, now };
     struct following_jobs f = { .lists = NULL };
     if (!room_ppm)
         return f;

@@ -192,8 +192,8 @@ static bool gather_reserved(struct company *c)
 static void gather_queued(struct company *c)
 {
     AUTO(following_jobs)
-    struct following_jobs next =
-        following_jobs_list(c->s, c->inv, starting(c), fit_together_room_ppm(c->fit), c->now);
+    struct following_jobs next = following_jobs_list(c->s, c->inv, starting(c), c->movable,
+                                                     fit_together_room_ppm(c->fit), c->now);
     for (struct entry *e;
          fit_together_room_ppm(c->fit) && (e = following_jobs_next(c->s, &next, c->now));)
         (void)join(c, e); /* otherwise a later job may fit, as in the cycle */
