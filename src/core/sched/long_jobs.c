@@ -136,6 +136,16 @@ void long_jobs_count_spread(struct limit_counter *m, const struct placement *p, 
     }
 }
 
+static bool is_reserved_for(const struct sched *s, const struct fit_query *q, uint32_t ordinal)
+{
+    const struct reservations *all = &s->timed_reservations;
+    for (const struct reservation *b = all->list; b < all->list + all->count; b++)
+        for (size_t i = 0; b->entry->group->query == q && i < b->place.count; i++)
+            if (b->place.items[i].ordinal == ordinal)
+                return true;
+    return false;
+}
+
 const enum gpu_restriction *long_jobs_bans(const struct sched *s, const struct inventory *inv,
                                            const struct fit_query *q,
                                            const enum gpu_restriction *others)
@@ -149,7 +159,7 @@ const enum gpu_restriction *long_jobs_bans(const struct sched *s, const struct i
     ARRAY_ROOM(g->bans, g->ban_alloc, inv->gpu_count + 1);
     for (size_t i = 0; i < inv->gpu_count; i++) {
         uint32_t at = inv->gpus[i].gpu.ordinal;
-        bool open = may_join(m, at) || (q->reserved_jobs && at < g->count && g->gpus[at].reserved);
+        bool open = may_join(m, at) || (q->reserved_jobs && is_reserved_for(s, q, at));
         g->bans[i] = !open ? RESTRICT_ALL : others ? others[i] : RESTRICT_NONE;
     }
     return g->bans;

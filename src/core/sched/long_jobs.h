@@ -79,7 +79,7 @@ uint64_t long_jobs_added_spread_ppm(const struct limit_counter *m, const struct 
 void long_jobs_count_spread(struct limit_counter *m, const struct placement *p, int change);
 /*
  * Returns `others`, which may be NULL, with a ban on each GPU to which the query may not spread.
- * Valid until the next call.
+ * It may use the GPUs that are reserved for its own jobs. Valid until the next call.
  */
 const enum gpu_restriction *long_jobs_bans(const struct sched *s, const struct inventory *inv,
                                            const struct fit_query *q,

@@ -8,7 +8,8 @@
 static uint64_t signature_of(struct sched *s, const struct inventory *inv, struct fit_query *q)
 {
     fit_query_refresh(s, inv, q);
-    return q->signature;
+    bool has_own_gpus = q->long_job && q->reserved_jobs; /* see long_jobs_bans */
+    return has_own_gpus ? hash_mix(q->signature, q->hash) : q->signature;
 }
 
 /* Distinguishes the cache entries of one signature. */

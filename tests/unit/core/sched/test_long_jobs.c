@@ -341,6 +341,69 @@ static void the_spare_gpu_does_not_return_before_the_preemptor_starts(void **sta
     assert_int_equal(sched_spare(queue).rule, SPARE_WANTED);
 }
 
+static void begin_with_spare_gpu(void)
+{
+    struct sched_policy policy = SCHED_POLICY_DEFAULT;
+    policy.mode_hold_us = 0;
+    policy.reservations = 4;
+    policy.long_jobs = (struct sched_long_jobs){ .over_us = 4 * CLOCK_HOUR, .spare_gpus = 1 };
+    begin_server(&policy);
+    for (size_t i = 0; i < 4; i++)
+        (void)inventory_add(&inv, gpu_model_a100_80());
+}
+
+static void an_older_reservation_does_not_move_to_the_first_long_jobs_gpu(void **state)
+{
+    enum { LEFT = 1, RIGHT, BRIEF, SHORT, OTHER_SHORT, CANCELLED, SMALL, FIRST };
+    (void)state;
+    begin_with_spare_gpu();
+    enqueue(LEFT, ALICE, NULL, 4 * CLOCK_HOUR, ask_slices("3g.40gb", 1));
+    enqueue(RIGHT, ALICE, NULL, WEEK, ask_slices("2g.20gb", 1));
+    submit(BRIEF, ALICE, NULL, CLOCK_HOUR, 1);
+    submit(SHORT, ALICE, NULL, 2 * CLOCK_HOUR, 1);
+    submit(OTHER_SHORT, ALICE, NULL, 3 * CLOCK_HOUR, 1);
+    cycle();
+    assert_starts(LEFT, RIGHT, BRIEF, SHORT, OTHER_SHORT);
+    pass(CLOCK_MINUTE);
+    submit(CANCELLED, BOB, NULL, 2 * WEEK, 2);
+    enqueue(SMALL, ALICE, NULL, WEEK, ask_slices("3g.40gb", 1));
+    cycle();
+    sched_remove(queue, CANCELLED);
+    submit(FIRST, BOB, NULL, 2 * WEEK, 2);
+    cycle();
+    end(BRIEF);
+    cycle();
+    assert_int_equal(start_count, 0);
+    end(SHORT);
+    cycle();
+    assert_starts(FIRST);
+}
+
+static void a_reserved_job_starts_although_an_equivalent_one_must_wait(void **state)
+{
+    enum { LONG = 1, BRIEF, SHORT, OTHER_SHORT, WAITS, STARTS, FIRST };
+    struct request halves = { .kind = REQUEST_BY_SIZE, .count = 2, .mem_bytes = 30 * GIB };
+    (void)state;
+    begin_with_spare_gpu();
+    submit(LONG, ALICE, NULL, WEEK, 1);
+    cycle();
+    submit(BRIEF, ALICE, NULL, CLOCK_HOUR, 1);
+    submit(SHORT, ALICE, NULL, 2 * CLOCK_HOUR, 1);
+    submit(OTHER_SHORT, ALICE, NULL, 3 * CLOCK_HOUR, 1);
+    cycle();
+    assert_starts(LONG, BRIEF, SHORT, OTHER_SHORT);
+    pass(CLOCK_MINUTE);
+    enqueue(WAITS, ALICE, NULL, WEEK, halves);
+    halves.mem_bytes += GIB;
+    enqueue(STARTS, ALICE, NULL, WEEK, halves);
+    cycle();
+    submit(FIRST, BOB, NULL, 2 * WEEK, 2);
+    cycle();
+    end(SHORT);
+    cycle();
+    assert_starts(STARTS);
+}
+
 #define TEST(f) cmocka_unit_test_teardown(f, end_server)
 
 int main(void)
@@ -363,6 +426,8 @@ int main(void)
         TEST(a_preemptor_keeps_its_reservation_while_the_victim_fills_a_limit),
         TEST(a_preemptor_does_not_take_a_reserved_whole_gpu_instead),
         TEST(the_spare_gpu_does_not_return_before_the_preemptor_starts),
+        TEST(an_older_reservation_does_not_move_to_the_first_long_jobs_gpu),
+        TEST(a_reserved_job_starts_although_an_equivalent_one_must_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
