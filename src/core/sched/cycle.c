@@ -46,7 +46,7 @@ static bool next_smallest_fit(struct sched *s, const struct inventory *inv, stru
             *ret = d;
             return true;
         }
-        if (!inv->counted_gpus)
+        if (!inv->counted_gpus && !pass_is_outdated(s))
             pass_reserve_more(s, inv, now);
         if (s->provisional_at && s->provisional_at != pass_commitments(s))
             on_refusals_outdated(s);

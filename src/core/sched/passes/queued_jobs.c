@@ -210,6 +210,8 @@ static bool try_queue(struct sched *s, const struct inventory *inv, struct now n
     for (struct entry *e; (e = priority_next(s, inv, now));) {
         if (s->passed_over && !inv->counted_gpus)
             reserve_ahead_of(s, inv, e, now);
+        if (pass_is_outdated(s))
+            return false;
         if (try_start(s, inv, e, now, ret) && fit_to_limits(s, inv, e, now, ret)) {
             ret->backfill = s->passed_over;
             return true;
@@ -229,6 +231,6 @@ bool pass_try_all(struct sched *s, const struct inventory *inv, struct now now,
     do {
         if (try_queue(s, inv, now, ret))
             return true;
-    } while (soft_limit_relax(s));
+    } while (!pass_is_outdated(s) && soft_limit_relax(s));
     return false;
 }

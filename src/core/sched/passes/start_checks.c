@@ -9,6 +9,11 @@ bool pass_must_restart(struct sched *s)
     return s->timed_reservations.dropped && ++s->rounds < ROUNDS_MAX;
 }
 
+bool pass_is_outdated(const struct sched *s)
+{
+    return s->timed_reservations.dropped && s->rounds + 1 < ROUNDS_MAX;
+}
+
 size_t pass_commitments(const struct sched *s)
 {
     return 1 + s->running + s->timed_reservations.count + (s->reservation.entry != NULL);

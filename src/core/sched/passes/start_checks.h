@@ -12,6 +12,8 @@
  * bound defers the rest to the next cycle, because a late start is better than a daemon that hangs.
  */
 bool pass_must_restart(struct sched *s);
+/* True if a restart will follow. Until then no job starts, because one ahead of it may fit now. */
+bool pass_is_outdated(const struct sched *s);
 /* Grows with each start and each reservation. */
 size_t pass_commitments(const struct sched *s);
 /*

@@ -341,6 +341,33 @@ static void the_spare_gpu_does_not_return_before_the_preemptor_starts(void **sta
     assert_int_equal(sched_spare(queue).rule, SPARE_WANTED);
 }
 
+static void a_job_that_displaces_a_reservation_starts_before_later_ones(void **state)
+{
+    enum { BRIEF = 1, RUNS, FIRST, WHOLE, LAST };
+    struct sched_policy policy = SCHED_POLICY_DEFAULT;
+    struct limits each_user = LIMITS_NONE;
+    (void)state;
+    policy.reservations = 1;
+    each_user.running = 1;
+    begin_server(&policy);
+    sched_set_limits(queue, NULL, &each_user);
+    set_qos("spot", 0, NULL);
+    set_qos(QOS_DEFAULT, 1, NULL);
+    (void)inventory_add(&inv, gpu_model_a100_80());
+    enqueue(BRIEF, ALICE, NULL, CLOCK_HOUR, ask_slices("1g.10gb", 1));
+    enqueue(RUNS, BOB, NULL, 2 * CLOCK_HOUR, ask_slices("1g.10gb", 1));
+    cycle();
+    enqueue(FIRST, ALICE, NULL, WEEK, ask_slices("1g.10gb", 1));
+    submit(WHOLE, CAROL, "spot", CLOCK_HOUR, 1);
+    cycle();
+    enqueue(LAST, DAVE, "spot", WEEK, ask_slices("2g.20gb", 1));
+    cycle();
+    assert_starts(BRIEF, RUNS);
+    end(BRIEF);
+    cycle();
+    assert_starts(FIRST, LAST);
+}
+
 static void begin_with_spare_gpu(void)
 {
     struct sched_policy policy = SCHED_POLICY_DEFAULT;
@@ -426,6 +453,7 @@ int main(void)
         TEST(a_preemptor_keeps_its_reservation_while_the_victim_fills_a_limit),
         TEST(a_preemptor_does_not_take_a_reserved_whole_gpu_instead),
         TEST(the_spare_gpu_does_not_return_before_the_preemptor_starts),
+        TEST(a_job_that_displaces_a_reservation_starts_before_later_ones),
         TEST(an_older_reservation_does_not_move_to_the_first_long_jobs_gpu),
         TEST(a_reserved_job_starts_although_an_equivalent_one_must_wait),
     };
