@@ -2978,7 +2978,7 @@ components:
                   fraction: {type: number, description: "The fraction of a GPU that its slice had, or else 1"}
                   load_percent: {type: integer, nullable: true}
                   seen_us: {type: integer, description: The GPU time in which its processes were observed}
-                  idle_us: {type: integer, description: The part of that without any process}
+                  idle_us: {type: integer, description: "The part of that without a process, or in pauses of a minute or more"}
     JobTimes:
       type: object
       nullable: true

@@ -71,6 +71,10 @@ static void describe_idle(const struct efficiency *p, struct headline *h)
     const struct usage_totals *u = &p->total.usage;
     bool known = !isnan(usage_idle_ratio(u));
     add_percent(&h->value, known ? u->idle / u->held : NAN);
+    if (usage_idle_is_unknown(u)) {
+        text_add(&h->detail, "most hours were not measured");
+        return;
+    }
     text_add(&h->detail, known || u->held <= 0 ? "" : "most hours were not measured; at least ");
     add_hours(&h->detail, u->idle);
     text_add(&h->detail, " of the ");
@@ -92,7 +96,7 @@ static void describe_wait(const struct efficiency *p, struct headline *h)
 {
     uint64_t jobs = p->total.waits.ranks.jobs;
     figure_add_text(&h->value, FIGURE_WAIT_MEDIAN, figure_value(FIGURE_WAIT_MEDIAN, &p->total));
-    text_addf(&h->detail, "%" PRIu64 " job%s", jobs, jobs == 1 ? "" : "s");
+    text_addf(&h->detail, "%" PRIu64 " ended job%s", jobs, jobs == 1 ? "" : "s");
     if (!jobs)
         return;
     text_add(&h->detail, "; 90% started within ");
@@ -132,7 +136,7 @@ const struct overview_title overview_titles[OVERVIEW_COLUMNS] = {
     [OVERVIEW_IDLE] = { "Of these, idle", "IDLE-H" },
     [OVERVIEW_UNMANAGED] = { "Hours outside the queue", "OUTSIDE-H" },
     [OVERVIEW_UNMEASURED] = { "Hours not measured", "UNMEASURED-H" },
-    [OVERVIEW_JOBS] = { "Jobs", "JOBS" },
+    [OVERVIEW_JOBS] = { "Jobs ended", "JOBS" },
     [OVERVIEW_WAIT] = { "Median wait", "MEDIAN-WAIT" },
 };
 
