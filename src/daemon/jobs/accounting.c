@@ -115,17 +115,29 @@ static struct usage_totals allocation_usage(const struct job *j, size_t index, i
     return usage;
 }
 
+/* Returns how long the attempt has held GPUs, and until when. */
+static int64_t held_us(const struct attempt *a, bool ended, struct now now, int64_t *ret_to_wall_us)
+{
+    if (a->ran_before_reboot_us) {
+        *ret_to_wall_us = a->started_wall_us + a->ran_before_reboot_us;
+        return a->ran_before_reboot_us;
+    }
+    int64_t end = ended && a->exit.ended_boot_us ? a->exit.ended_boot_us : now.boot_us;
+    if (a->stuck_boot_us)
+        end = a->stuck_boot_us;
+    *ret_to_wall_us = now.wall_us - (now.boot_us - end);
+    return end - a->started_boot_us;
+}
+
 /* Records every allocation of the job's attempt, from its start or resize to its end or now. */
 static int book_attempt(const struct job *j, bool ended, struct now now, book_fn book, void *arg,
                         struct usage_totals *ret_sum, struct err *e)
 {
     const struct attempt *a = j->attempt;
-    int64_t end = ended && a->exit.ended_boot_us ? a->exit.ended_boot_us : now.boot_us;
-    if (a->stuck_boot_us)
-        end = a->stuck_boot_us;
-    int64_t from = a->started_boot_us + booked_us(a);
-    int64_t span = end > from ? end - from : 0;
-    int64_t to = now.wall_us - (now.boot_us - end);
+    int64_t to = 0;
+    int64_t span = held_us(a, ended, now, &to) - booked_us(a);
+    if (span < 0)
+        span = 0;
     double ppm = (double)charge_dominant_ppm(&a->place);
     int r = 0;
     *ret_sum = (struct usage_totals){ .parts = a->place.count };
@@ -154,6 +166,8 @@ static int book_in_store(const struct ledger_key *where, const struct usage_tota
 
 int64_t ledger_ended_wall_us(const struct attempt *a, struct now now)
 {
+    if (a->ran_before_reboot_us)
+        return a->started_wall_us + a->ran_before_reboot_us;
     bool known = a->started_boot_us && a->exit.ended_boot_us; /* both times are from this boot */
     return now.wall_us - (known ? now.boot_us - a->exit.ended_boot_us : 0);
 }
@@ -162,7 +176,7 @@ int ledger_add_attempt(struct job *j, enum job_state outcome, struct now now, st
 {
     const struct attempt *a = j->attempt;
     auto_json json_t *task = task_record_on_end(j);
-    if (!a->started_boot_us || j->tenant || j->gpu_test)
+    if ((!a->started_boot_us && !a->ran_before_reboot_us) || j->tenant || j->gpu_test)
         return 0; /* it never started, is a test, or its benchmark is charged for the whole GPU */
     struct history_row row = { .facts = j->facts,
                                .attempt = a->number,

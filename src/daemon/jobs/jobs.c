@@ -168,6 +168,8 @@ static void load_attempt(struct job *j, const struct attempt_row *row)
     a->exit = row->exit;
     a->samples = row->samples;
     a->samples.sampled_boot_us = this_boot ? row->samples.sampled_boot_us : 0;
+    if (!this_boot && row->started_boot_us && row->samples.sampled_boot_us > row->started_boot_us)
+        a->ran_before_reboot_us = row->samples.sampled_boot_us - row->started_boot_us;
     a->idle.cpu_us = -1;
     a->fault = row->fault;
     a->fault.boot_us = this_boot ? row->fault.boot_us : 0;

@@ -96,7 +96,8 @@ struct attempt {
     struct placement place;
     int64_t placed_boot_us;
     int64_t started_boot_us, started_wall_us; /* 0: not started (boot time: or not in this boot) */
-    int64_t since_boot_us; /* start of charging; set only if loaded from the database */
+    int64_t since_boot_us;        /* start of charging; set only if loaded from the database */
+    int64_t ran_before_reboot_us; /* until its last saved sample; 0 if it is of this boot */
     /* when its supervisor, which may not hold the lock yet, was launched; 0: none */
     int64_t launched_boot_us;
     struct reconfig reconfig; /* creates its slices */

@@ -5,6 +5,7 @@ import select
 import shlex
 import signal
 import subprocess
+import types
 
 import pytest
 
@@ -12,6 +13,7 @@ import harness
 from harness import until
 from clocks import Clock
 from queries import look
+from reboots import Boots
 
 PROBE = harness.PROGRAMS / "divvy-probe"
 IDLE = "idle: {after: 2m, grace: 1m, then: end}"
@@ -131,6 +133,20 @@ def test_a_forgotten_notebook_is_idle_in_the_reports(server):
     assert after["idle_card_hours"] <= after["seen_card_hours"] + 1e-6
     assert usage_of(divvy)["IDLE"] == "100%" and divvy.json("report")["total"]["idle_gpu_hours"] > 0.066
     assert server.undisturbed(job)
+
+
+@pytest.mark.root
+def test_a_reboot_takes_no_hours_out_of_the_reports(server):
+    boots = Boots(types.SimpleNamespace(box=server.box, divvy=server.divvy))
+    divvy = server.start("rtx4090:1", "whole")
+    job = server.submit("--gpus 1", "--mem 20G")
+    server.await_use(1, gib=20)
+    server.advance(200, step=20)
+    boots.boot()
+    divvy.start()
+    assert divvy.wait(job)["state"] == "lost"
+    total = divvy.json("usage", "--from", "2020-01-01", "--to", "2099-01-01")["lines"][0]
+    assert total["parts"] == 1 and total["held_card_hours"] >= total["idle_card_hours"] > 120 / 3600
 
 
 def test_the_unused_gpu_of_a_job_is_the_idle_one(server):
