@@ -284,6 +284,16 @@ static int plan_restore(struct planner *p, struct inventory *inv, const char *on
                : r;
 }
 
+static void describe_steps(struct vgpu_change_set *set)
+{
+    set->result.outcome = set->steps.count ? VGPU_OUTCOME_PLANNED : VGPU_OUTCOME_UNCHANGED;
+    for (size_t i = 0; i < set->steps.count; i++) {
+        AUTO(text) struct text t = TEXT_INIT;
+        mig_step_add_text(&t, &set->steps.steps[i]);
+        strv_add(&set->result.steps, t.buf);
+    }
+}
+
 void vgpus_plan_request(struct daemon *d, const struct vgpu_client *client, const char *only_uuid,
                         struct vgpu_change_set *ret)
 {
@@ -303,12 +313,26 @@ void vgpus_plan_request(struct daemon *d, const struct vgpu_client *client, cons
         memcpy(ret->result.reason, e.text, sizeof e.text);
         return;
     }
-    ret->result.outcome = ret->steps.count ? VGPU_OUTCOME_PLANNED : VGPU_OUTCOME_UNCHANGED;
-    for (size_t i = 0; i < ret->steps.count; i++) {
-        AUTO(text) struct text t = TEXT_INIT;
-        mig_step_add_text(&t, &ret->steps.steps[i]);
-        strv_add(&ret->result.steps, t.buf);
-    }
+    describe_steps(ret);
+}
+
+void vgpus_plan_cleanup(struct daemon *d, const struct saved_gpu *g, struct vgpu_change_set *ret)
+{
+    const struct gpu_record *m = gpus_find(d, g->uuid);
+    (void)gpus_current_inventory(d); /* rebuilds the cached one */
+    struct inventory_gpu *c = m ? inventory_gpu(gpus_cached_inventory(d), m->row.ordinal) : NULL;
+    ret->result.outcome = VGPU_OUTCOME_REFUSED;
+    if (!c || check_gpu(c, NULL) < 0)
+        return;
+    gpus_fill_model(d, c);
+    if (vgpu_plan_cleanup(&c->gpu, &ret->steps, NULL) < 0)
+        return;
+    struct saved_gpu *next = saved_gpus_add(&ret->next, g->uuid);
+    vgpu_host_free(next->host);
+    *next = *g;
+    next->host = vgpu_host_copy(g->host);
+    next->needs_cleanup = false;
+    describe_steps(ret);
 }
 
 /* ---- the list ---- */

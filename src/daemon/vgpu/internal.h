@@ -22,6 +22,7 @@ struct saved_gpu {
     char uuid[GPU_UUID_SIZE];
     struct vgpu_host *host;                     /* owned; the settings and persistent vGPUs */
     struct vgpu_owner owners[VGPU_PER_GPU_MAX]; /* parallel to host->vgpus */
+    bool needs_cleanup; /* a rollback has recreated vGPUs; see vgpu_plan_cleanup */
     /* Only in memory: */
     uint32_t failures;     /* consecutive failed restores */
     int64_t retry_boot_us; /* of the next restore */
@@ -104,6 +105,8 @@ void vgpu_change_set_done(struct vgpu_change_set *s);
 /* Plans a request; `only_uuid` may restrict a restore to one GPU. The outcome is in the result. */
 void vgpus_plan_request(struct daemon *d, const struct vgpu_client *client, const char *only_uuid,
                         struct vgpu_change_set *ret);
+/* Plans what `needs_cleanup` asks for. The outcome is a refusal while the GPU cannot be changed. */
+void vgpus_plan_cleanup(struct daemon *d, const struct saved_gpu *g, struct vgpu_change_set *ret);
 /* Is the GPU in pool vgpu, and without something that is saved for it? */
 bool vgpus_need_restore(const struct daemon *d, const struct saved_gpu *g);
 /* The response of GET /v1/vgpus. New reference. */

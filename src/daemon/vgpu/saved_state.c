@@ -80,6 +80,8 @@ static json_t *records_to_json(const struct saved_gpus *s)
             json_put_u64(v, "uid", g->owners[k].uid);
             json_put_text(v, "account", g->owners[k].account);
         }
+        if (g->needs_cleanup)
+            json_put(j, "needs_cleanup", json_true());
         json_put(all, g->uuid, j);
     }
     return all;
@@ -89,6 +91,7 @@ static int read_record(json_t *j, struct saved_gpu *g, struct err *e)
 {
     if (!json_is_array(json_object_get(j, "vgpus")))
         return err_set(e, -EINVAL, WHAT ": %s has no list of vGPUs", g->uuid);
+    g->needs_cleanup = json_is_true(json_object_get(j, "needs_cleanup"));
     vgpu_host_free(take_ptr(g->host));
     int r = vgpu_host_from_json(j, &g->host, e);
     for (size_t k = 0; r == 0 && k < g->host->count; k++) {

@@ -70,6 +70,27 @@ static void save_next(struct daemon *d, struct vgpu_change_set *set)
     gpus_invalidate(d);
 }
 
+static bool removes_vgpus(const struct plan *p, const char *gpu_uuid)
+{
+    for (size_t i = 0; i < p->count; i++) {
+        const struct mig_step *s = &p->steps[i];
+        if (s->kind == STEP_VGPU && s->vgpu.operation == VGPU_REMOVE &&
+            strcmp(s->gpu_uuid, gpu_uuid) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A cleanup removes no vGPU, so one that fails is not repeated. */
+static void request_cleanups(struct vgpus *all, const struct apply *a)
+{
+    for (size_t i = 0; i < all->running.next.count; i++) {
+        struct saved_gpu *g = saved_gpus_find(&all->saved, all->running.next.list[i].uuid);
+        if (g)
+            g->needs_cleanup = a->state == APPLY_ROLLED_BACK && removes_vgpus(&a->plan, g->uuid);
+    }
+}
+
 static void record_failure(struct daemon *d, const struct apply *a)
 {
     struct vgpus *all = d->vgpus;
@@ -83,6 +104,7 @@ static void record_failure(struct daemon *d, const struct apply *a)
                                false);
     else
         log_line(LOG_WARN, "a vGPU change failed: %s", why);
+    request_cleanups(all, a);
     saved_gpus_done(&all->running.next);
 }
 
@@ -150,6 +172,18 @@ static bool start(struct daemon *d, struct vgpu_change_set *set, const char *by)
     vgpus_write_saved(d);
     gpus_changed(d);
     return true;
+}
+
+static void clean_up_next_gpu(struct daemon *d)
+{
+    struct vgpus *all = d->vgpus;
+    for (size_t i = 0; i < all->saved.count && !all->reconfig.open; i++) {
+        if (!all->saved.list[i].needs_cleanup)
+            continue;
+        AUTO(vgpu_change_set) struct vgpu_change_set set = { .steps = PLAN_INIT };
+        vgpus_plan_cleanup(d, &all->saved.list[i], &set);
+        (void)start(d, &set, ""); /* if it cannot start, the next tick tries again */
+    }
 }
 
 /* Each GPU has its own plan, so that a failure on one leaves the others' VMs able to start. */
@@ -298,8 +332,10 @@ void vgpus_tick(struct daemon *d)
     struct vgpus *all = d->vgpus;
     size_t kept = 0;
     bool first = true;
-    if (all->saved.count && may_plan(d))
+    if (all->saved.count && may_plan(d)) {
+        clean_up_next_gpu(d);
         restore_next_gpu(d);
+    }
     for (size_t i = 0; i < all->client_count; i++) {
         struct vgpu_client *c = &all->clients[i];
         if (serve(d, c, first)) {

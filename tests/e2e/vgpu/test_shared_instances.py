@@ -90,3 +90,18 @@ def test_the_driver_is_never_offered_an_empty_instance_that_another_size_needs(b
     steps = host.post(request("create", "DC-1-3Q", "DC-1-12Q"), "/v1/vgpus/plan")["steps"]
     assert (steps[0], steps[-1]) == ("create vGPU DC-1-12Q on gpu0", "create vGPU DC-1-3Q on gpu0")
     assert len(steps) == 4 and all(SMALL in step for step in steps[1:3])
+
+
+@pytest.mark.slow
+def test_a_rollback_leaves_no_empty_instance(box):
+    """The driver puts the recreated vGPU beside the running one, and not into its recreated instance."""
+    host = VgpuHost(box, GPU)
+    first, second, _ = host.create("DC-1-12Q:3")
+    host.machine.sim("vm", "start", "desk", first)
+    host.change({"action": "remove", "ids": [second]})
+    before = host.state()
+    host.machine.sim("fault", "gpu0", "create-fails:1")
+    assert host.post(request("apply", "DC-1-12Q", "DC-1-3Q"))["outcome"] == "failed"
+    host.divvy.run("vgpu", "restore")  # takes its turn after the cleanup
+    assert host.state() == before and instances(host.machine) == [(SMALL, 1, {"DC-1-12Q": 2})]
+    assert [(v["persistent"], v["vm_name"]) for v in host.listed()["vgpus"]] == [(True, "desk"), (True, None)]

@@ -424,6 +424,24 @@ def test_a_reboot_at_every_step_of_a_change_of_shared_instances(sharing):
         assert (driver_state(machine), instances(machine)) == (before, DESKS[1]), step
 
 
+@pytest.mark.parametrize("point", STEP_POINTS)
+def test_killed_at_every_step_of_a_rollback_that_empties_an_instance(sharing, point):
+    w, machine = sharing, sharing.box.machine
+    running = start_vm(w)
+    for number, step in enumerate(range(5, 10)):  # three steps of the rollback, and two of the cleanup
+        neighbor, alone = [v["id"] for v in ask(w, request("create", "DC-1-12Q:2"))["vgpus"] if v["change"] == "create"]
+        assert ask(w, {"action": "remove", "ids": [neighbor]})["outcome"] == "done"
+        before = driver_state(machine)
+        machine.sim("fault", "gpu0", "create-fails:1")
+        w.arm(point, step)
+        ask(w, request("apply", "DC-1-12Q", "DC-1-3Q"))
+        assert w.insist(lambda: ask(w, RESTORE))["outcome"] in ("done", "unchanged")
+        assert w.killed()[number:] == [point]
+        assert (driver_state(machine), instances(machine)) == (before, [(SMALL, 1, {"DC-1-12Q": 2})]), step
+        assert running in machine.status()["cards"][0]["vgpu"]["vgpus"]
+        assert ask(w, {"action": "remove", "ids": [alone]})["outcome"] == "done"
+
+
 @pytest.mark.parametrize("interface", INTERFACES)
 def test_a_failed_creation_puts_shared_instances_back(box, interface):
     host = VgpuHost(box, SHARING_GPU, interface)

@@ -374,6 +374,16 @@ int vgpu_plan(const struct gpu *c, struct vgpu_host *goal, bool may_move, struct
     return code == -ENOSPC && may_move ? attempt(c, goal, true, steps, e) : code;
 }
 
+int vgpu_plan_cleanup(const struct gpu *c, struct plan *steps, struct err *e)
+{
+    AUTO(planning) struct planning p = { .before = c };
+    gpu_copy(c, &p.gpu);
+    int code = any_shares_instance(c, c->vgpu) ? destroy_empty_instances(&p, e) : 0;
+    for (size_t i = 0; i < p.steps.count; i++)
+        plan_add_step(steps, &p.steps.steps[i]);
+    return code;
+}
+
 uint32_t vgpu_count_available(const struct gpu *c, const struct vgpu_host *goal,
                               const struct vgpu_type *type, struct err *why)
 {

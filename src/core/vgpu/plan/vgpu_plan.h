@@ -29,6 +29,12 @@
 int vgpu_plan(const struct gpu *c, struct vgpu_host *goal, bool may_move, struct plan *steps,
               struct err *e);
 
+/*
+ * A rollback recreates a vGPU and its instance, but the driver may put the vGPU into another one
+ * that has room. Appends the destruction of the empty instances, if the GPU has vGPUs that share.
+ */
+int vgpu_plan_cleanup(const struct gpu *c, struct plan *steps, struct err *e);
+
 /* How many vGPUs of this type can be added to the goal. If none, `why` says why. */
 uint32_t vgpu_count_available(const struct gpu *c, const struct vgpu_host *goal,
                               const struct vgpu_type *type, struct err *why);
