@@ -52,7 +52,10 @@ def test_an_instance_goes_with_its_last_vgpu_and_a_running_vm_stays(box):
     host.change({"action": "remove", "ids": [second]})
     assert instances(host.machine) == [(SMALL, 1, {"DC-1-12Q": 1})] * 2
 
-    assert "beside the existing ones" in host.refusal(request("create", "DC-2-16Q", "DC-1-3Q", "DC-1-3A"))
+    assert "apply can make room" in host.refusal(request("create", "DC-2-16Q", "DC-1-3Q", "DC-1-3A"))
+    host.machine.sim("vm", "start", "other", third)
+    assert "VMs were shut down" in host.refusal(request("apply", "DC-1-12Q:2", "DC-2-16Q", "DC-1-3Q"))
+    host.machine.sim("vm", "stop", "other")
     host.apply("DC-1-12Q:2", "DC-2-16Q", "DC-1-3QGFX", "DC-1-3A")  # moves the idle one in with the running one
     assert instances(host.machine) == [
         (SMALL, 1, {"DC-1-12Q": 2}),

@@ -70,6 +70,40 @@ static void add_piece(struct layout_rule *rule, const struct vgpu_instance *inst
     piece->ci_start = LAYOUT_ANYWHERE;
 }
 
+static void plan_layout(const struct gpu *c, const struct vgpu_instances *all,
+                        struct layout_change *ret)
+{
+    AUTO(layout) struct layout layout = LAYOUT_INIT;
+    struct layout_rule *rule = layout_add_rule(&layout);
+    rule->has_mode = rule->has_slices = true;
+    rule->mode = MODE_SLICES;
+    for (size_t i = 0; i < all->count; i++)
+        add_piece(rule, &all->list[i]);
+    auto_free struct inventory_allocation *idle = mem_new(c->slice_count * sizeof *idle);
+    layout_plan(&(struct inventory_gpu){ .gpu = *c, .slices = idle }, rule, ret);
+}
+
+static bool would_fit_if_moved(const struct planning *p)
+{
+    AUTO(layout_change) struct layout_change change = LAYOUT_CHANGE_INIT;
+    struct vgpu_instances packed = { .count = 0 };
+    if (!p->goal || !p->gpu.vgpu->count)
+        return false;
+    for (size_t i = 0; i < p->goal->count; i++)
+        if (vgpu_instances_add(&packed, &p->gpu, &p->goal->vgpus[i], NULL) < 0)
+            return false;
+    plan_layout(&p->gpu, &packed, &change);
+    return change.verdict <= LAYOUT_TO_DO;
+}
+
+static const char *explain_refusal(const struct planning *p)
+{
+    if (!would_fit_if_moved(p))
+        return p->shared ? ", and an instance holds vGPUs of only one size" : "";
+    return p->move ? "; they would fit if the GPU's VMs were shut down"
+                   : "; divvy vgpu apply can make room, by moving vGPUs whose VMs are shut down";
+}
+
 static int refuse_instances(const struct planning *p, const struct vgpu_instances *all,
                             struct err *e)
 {
@@ -83,7 +117,7 @@ static int refuse_instances(const struct planning *p, const struct vgpu_instance
                    "gpu%u is full: the GPU instances of these vGPUs do not fit %s; in all, they "
                    "need %s%s",
                    p->gpu.ordinal, p->gpu.vgpu->count ? "beside the existing ones" : "together",
-                   needed.buf, p->shared ? ", and an instance holds vGPUs of only one size" : "");
+                   needed.buf, explain_refusal(p));
 }
 
 /* Is this step part of the creation or destruction (`kind`) of a whole GPU instance? */
@@ -102,15 +136,8 @@ static bool is_part_of(const struct plan *all, const struct mig_step *s, enum mi
  */
 static int set_instances(struct planning *p, const struct vgpu_instances *all, struct err *e)
 {
-    AUTO(layout) struct layout layout = LAYOUT_INIT;
     AUTO(layout_change) struct layout_change change = LAYOUT_CHANGE_INIT;
-    struct layout_rule *rule = layout_add_rule(&layout);
-    rule->has_mode = rule->has_slices = true;
-    rule->mode = MODE_SLICES;
-    for (size_t i = 0; i < all->count; i++)
-        add_piece(rule, &all->list[i]);
-    auto_free struct inventory_allocation *idle = mem_new(p->gpu.slice_count * sizeof *idle);
-    layout_plan(&(struct inventory_gpu){ .gpu = p->gpu, .slices = idle }, rule, &change);
+    plan_layout(&p->gpu, all, &change);
     if (change.verdict == LAYOUT_IMPOSSIBLE)
         return refuse_instances(p, all, e);
     if (change.verdict > LAYOUT_TO_DO)
