@@ -65,6 +65,8 @@ static void holder_format(struct text *t, const struct inventory *inv,
             text_add(t, "processes not known");
         else if (tty && c->pool == POOL_SLURM && c->mode == MODE_WHOLE)
             text_add(t, "no process; Slurm allocates it");
+        else if (c->pool == POOL_VGPU && c->gpu.mig_now) /* a VM is not a process of its slice */
+            text_add(t, "for vGPUs");
         else
             text_add(t, c->owners_known ? "idle" : "no process");
         break;

@@ -40,6 +40,7 @@ def test_twelve_desktops_share_three_instances_and_return_after_a_reboot(box):
     reboot(host)
     assert host.state() == before and instances(host.machine) == expected
     host.machine.sim("vm", "start", "desk", before["vgpus"][0][1])
+    assert host.divvy.run("gpus").stdout.count("  for vGPUs\n") == 3
 
 
 @pytest.mark.slow
