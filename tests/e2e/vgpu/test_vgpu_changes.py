@@ -2,7 +2,8 @@
 import pytest
 
 import harness
-from vgpu_host import INTERFACES, VgpuHost, request, type_counts
+from sim_client import nvml
+from vgpu_host import INTERFACES, VgpuHost, instances, request, type_counts
 
 
 @pytest.fixture(params=INTERFACES)
@@ -86,3 +87,16 @@ def test_a_gpu_without_the_vgpu_manager_is_refused(divvy):
                         (request("apply", scheduler="fast"), "'fast' is not a vGPU scheduler policy")):
         status, answer = divvy.ask("POST", "/v1/vgpus", body)
         assert status == 400 and cause in answer["error"]["message"]
+
+
+def test_enabling_the_vfs_leaves_mig_to_the_program_that_creates_the_vgpus(box):
+    host = VgpuHost(box, "a100-40gb")
+    host.divvy.run("vgpu", "enable", "gpu0")
+    nvml(box, "mode", 0, 1)
+    host.divvy.kill()
+    host.machine.sim("reboot")
+    host.divvy.start().run("vgpu", "restore")
+    assert host.listed()["mig"] and host.state()["vfs"]
+    nvml(box, "create", 0, 9, 4, 2)
+    host.divvy.run("vgpu", "enable", "gpu0")
+    assert [profile for profile, _, _ in instances(host.machine)] == ["3g.20gb"]

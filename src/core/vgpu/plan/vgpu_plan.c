@@ -352,6 +352,9 @@ static int read_goal(struct planning *p, struct err *e)
         goal->heterogeneous = false;
         goal->scheduler = VGPU_SCHEDULER_UNKNOWN;
     }
+    /* MIG hides the policy. Getting the default back is no reason to turn MIG off. */
+    if (!goal->count && p->before->mig_now && goal->scheduler == VGPU_SCHEDULER_BEST_EFFORT)
+        goal->scheduler = h->scheduler;
     if (goal->heterogeneous && !h->heterogeneous && !h->heterogeneous_capable)
         return err_set(e, -EINVAL, "gpu%u (%s) does not support heterogeneous mode", p->gpu.ordinal,
                        gpu_model_short_name(&p->gpu.gpu_model));
