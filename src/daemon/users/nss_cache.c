@@ -208,24 +208,13 @@ static uint32_t ask_listing(struct nss_cache *d, uint32_t uid, uint32_t gid, str
     return position_of(member_entry(d, uid)->member, gid);
 }
 
-static bool has_failed(const struct nss_entry *f, int64_t now_us)
-{
-    return f->silent_boot_us || (f->wanted_boot_us && now_us - f->wanted_boot_us >= NSS_TIMEOUT_US);
-}
-
-enum nss_listing nss_cache_last_listing(struct nss_cache *d, uint32_t uid, uint32_t gid,
-                                        struct now now)
+bool nss_cache_was_last_listed(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now)
 {
     uint32_t at = ask_listing(d, uid, gid, now);
     const struct nss_entry *f = member_entry(d, uid);
-    if (at == LOOKUP_GROUPS_MAX)
-        return LISTING_NO_RECORD;
-    if (at >= f->answered)
-        return has_failed(f, now.boot_us) ? LISTING_UNANSWERED : LISTING_NO_RECORD;
-    if (f->member->unlisted[at])
-        return LISTING_NO;
-    bool is_listed = f->state == LOOKUP_FOUND && f->member->history[at] == HISTORY_ONCE_LISTED;
-    return is_listed ? LISTING_YES : LISTING_NO_RECORD;
+    if (at >= f->answered || f->state != LOOKUP_FOUND)
+        return false;
+    return !f->member->unlisted[at] && f->member->history[at] == HISTORY_ONCE_LISTED;
 }
 
 static bool is_queued(const struct nss_cache *d, const struct nss_entry *f)
@@ -233,27 +222,31 @@ static bool is_queued(const struct nss_cache *d, const struct nss_entry *f)
     return f->next || d->last == f;
 }
 
-/* `known`: there is an older answer to fall back on. */
-static bool is_resolved(struct nss_cache *d, struct nss_entry *f, bool known, struct now now)
+/* Makes the lookup urgent. True if there is none, or it has taken `wait_us`. */
+static bool has_waited(struct nss_cache *d, struct nss_entry *f, int64_t wait_us, struct now now)
 {
-    if (!f->wanted_boot_us || (known && f->silent_boot_us))
+    if (!f->wanted_boot_us)
         return true;
     if (!f->urgent && is_queued(d, f))
         d->urgent++;
     f->urgent = true;
-    return now.boot_us - f->wanted_boot_us >= (known ? REFRESH_WAIT_US : NSS_TIMEOUT_US);
+    return now.boot_us - f->wanted_boot_us >= wait_us;
 }
 
 bool nss_entry_is_resolved(struct nss_cache *d, struct nss_entry *f, struct now now)
 {
-    return is_resolved(d, f, f->state != LOOKUP_PENDING, now);
+    if (f->state == LOOKUP_PENDING)
+        return has_waited(d, f, NSS_TIMEOUT_US, now);
+    return f->silent_boot_us || has_waited(d, f, REFRESH_WAIT_US, now);
 }
 
 bool nss_cache_listing_is_resolved(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now)
 {
     uint32_t at = ask_listing(d, uid, gid, now);
     struct nss_entry *f = member_entry(d, uid);
-    return at == LOOKUP_GROUPS_MAX || is_resolved(d, f, at < f->answered, now);
+    bool is_first_try = at >= f->answered && !f->silent_boot_us;
+    return at == LOOKUP_GROUPS_MAX ||
+           has_waited(d, f, is_first_try ? NSS_TIMEOUT_US : REFRESH_WAIT_US, now);
 }
 
 /* Removes the first entry, or the first urgent one, from the queue. */

@@ -93,14 +93,9 @@ enum nss_listing {
 /* Like nss_cache_is_unlisted, but it also tells a listed user from a missing answer. */
 enum nss_listing nss_cache_listing(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now);
 
-/*
- * What the directory last said about the user and that group, even to an earlier divvyd.
- * LISTING_UNANSWERED: it has never answered, and a lookup has failed or timed out. Until then, the
- * result is LISTING_NO_RECORD.
- */
-enum nss_listing nss_cache_last_listing(struct nss_cache *d, uint32_t uid, uint32_t gid,
-                                        struct now now);
-/* nss_entry_is_resolved for that question. */
+/* Did the directory list the user in that group when it last answered, even to an earlier divvyd? */
+bool nss_cache_was_last_listed(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now);
+/* nss_entry_is_resolved for that question. Only its first lookup is awaited until the timeout. */
 bool nss_cache_listing_is_resolved(struct nss_cache *d, uint32_t uid, uint32_t gid, struct now now);
 
 /* Can the entry be used now? False: its lookup is worth waiting for, so retry shortly. */

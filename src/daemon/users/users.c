@@ -125,13 +125,10 @@ enum membership users_is_member(struct daemon *d, const struct api_caller *who, 
     gid_t gid;
     if (!may_be_listed(d, who, group, &gid))
         return users_in_group(d, who, group);
-    enum nss_listing listing =
-        nss_cache_last_listing(&d->users->directory, who->uid, gid, clock_now());
+    bool is_listed = nss_cache_was_last_listed(&d->users->directory, who->uid, gid, clock_now());
     if (d->event) /* not during records_check */
         nss_workers_run(&d->users->workers);
-    if (listing == LISTING_UNANSWERED)
-        return MEMBER_UNKNOWN;
-    return listing == LISTING_YES ? MEMBER_YES : MEMBER_NO;
+    return is_listed ? MEMBER_YES : MEMBER_NO;
 }
 
 bool users_group_id(struct daemon *d, const char *group, gid_t *ret)

@@ -50,10 +50,7 @@ enum membership { MEMBER_NO = 0, MEMBER_YES, MEMBER_UNKNOWN };
 /* MEMBER_UNKNOWN: the group's name has never been resolved. */
 enum membership users_in_group(struct daemon *d, const struct api_caller *who, const char *group);
 
-/*
- * The same, but the directory's last answer counts too. Also MEMBER_UNKNOWN if it is down and has
- * never said whether it lists the user there.
- */
+/* The same, but the directory's last answer counts too, if it has ever given one. */
 enum membership users_is_member(struct daemon *d, const struct api_caller *who, const char *group);
 
 /* False if there is no such group, or it has not been resolved yet. */

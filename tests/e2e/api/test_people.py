@@ -150,6 +150,23 @@ def test_only_a_user_whose_groups_were_never_listed_depends_on_the_directory(box
 
 
 @pytest.mark.slow
+def test_without_any_listing_the_groups_of_the_login_decide(box, directory):
+    directory.members(anna=[LAB], bert=[GUESTS])
+    box.divvy.configure("cards: {default: {pool: queue, mode: whole}}\noperators: lab\n")
+    divvy = box.divvy.start()
+    assert [charged(box, ANNA), charged(box, BERT)] == [("anna", "anna"), ("bert", "bert")]
+    directory.set("fails")
+    divvy.configure(WITH_GUESTS.replace("  guests:", f"  other: {{groups: ['{GUESTS}']}}\n  guests:"))
+    divvy.run("reload")
+    assert charged(box, BERT, GUESTS) == ("bert", "other")
+    held = divvy.submit("--hold", "--chdir", "/", "--output", "/dev/null", "--", "true", user=ANNA)
+    assert divvy.show(held)["account"] == "guests"
+    directory.set(None)
+    harness.until(lambda: charged(box, ANNA) == ("anna", "lab"), "the directory is asked again")
+    harness.until(lambda: divvy.show(held)["account"] == "lab", "the waiting job moves")
+
+
+@pytest.mark.slow
 def test_people_leave_and_move(box, directory):
     """A login's groups count; a name that is gone is gone with the next answer."""
     box.divvy.start()

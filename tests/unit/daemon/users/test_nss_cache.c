@@ -336,24 +336,28 @@ static void only_a_group_that_was_once_listed_counts_as_removed(void **state)
     assert_non_null(strstr(saved, " 100 -30 !31 !32"));
 }
 
-static enum nss_listing last_listing(uint32_t gid)
+static bool was_listed(uint32_t gid)
 {
-    return nss_cache_last_listing(&dir, ALICE, gid, now);
+    return nss_cache_was_last_listed(&dir, ALICE, gid, now);
 }
 
-static void a_listing_outlasts_an_outage_and_a_new_group_is_awaited(void **state)
+static void a_listing_outlasts_an_outage_and_a_new_group_is_awaited_once(void **state)
 {
     (void)state;
     assert_true(nss_cache_restore(&dir, LOOKUP_MEMBER, "1000", "5 100 +30 -31"));
-    assert_int_equal(last_listing(32), LISTING_NO_RECORD);
+    assert_false(was_listed(32));
     now.boot_us += 2 * CLOCK_SECOND;
     assert_true(nss_cache_listing_is_resolved(&dir, ALICE, 30, now));
     assert_false(nss_cache_listing_is_resolved(&dir, ALICE, 32, now));
     assert_false(answer(LOOKUP_UNAVAILABLE, 0, NULL));
     assert_true(nss_cache_listing_is_resolved(&dir, ALICE, 32, now));
-    assert_int_equal(last_listing(30), LISTING_YES);
-    assert_int_equal(last_listing(31), LISTING_NO);
-    assert_int_equal(last_listing(32), LISTING_UNANSWERED);
+    assert_true(was_listed(30));
+    assert_false(was_listed(31));
+    assert_false(was_listed(32));
+    now.boot_us += CLOCK_MINUTE;
+    assert_false(nss_cache_listing_is_resolved(&dir, ALICE, 32, now)); /* it may be back */
+    now.boot_us += CLOCK_SECOND;
+    assert_true(nss_cache_listing_is_resolved(&dir, ALICE, 32, now));
 }
 
 int main(void)
@@ -361,7 +365,7 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(an_answer_is_good_for_a_minute),
-        TEST(a_listing_outlasts_an_outage_and_a_new_group_is_awaited),
+        TEST(a_listing_outlasts_an_outage_and_a_new_group_is_awaited_once),
         TEST(a_failed_lookup_keeps_the_cached_value),
         TEST(failed_lookups_are_retried_after_recovery),
         TEST(a_refresh_is_waited_for_one_second),
