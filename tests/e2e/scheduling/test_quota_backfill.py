@@ -33,6 +33,9 @@ def test_a_test_runs_while_the_groups_wide_job_waits_for_gpus(box):
     too_long = submit(BEN, "1", "21h")
     test = divvy.wait_state(submit(BEN, "1", "1h"), "running")["id"]
     assert divvy.show(wide)["reason_code"] not in ("limit", None)
+    refused = divvy.run("change", test, "--time", "21h", user=BEN, check=False)
+    assert f"reserved for #{wide}" in " ".join(refused.stderr.split())
+    divvy.run("change", test, "--time", "19h", user=BEN)
     divvy.run("cancel", other)
     until(lambda: divvy.show(wide)["reason_code"] == "limit", "only the test is in its way")
     passing = submit(CARL, "3", "20h")

@@ -264,7 +264,14 @@ static int64_t room_us(const struct check *c, const struct limit_excess *x, int6
     return at_us;
 }
 
-/* A job that a limit blocks has no reservation. A user's own limits delay nobody else. */
+/* 0 if the job has no timed reservation. */
+static int64_t reserved_start_us(const struct sched *s, const struct entry *e)
+{
+    size_t at = reservation_find(s, e);
+    return at == SIZE_MAX ? 0 : s->timed_reservations.list[at].from_us;
+}
+
+/* A job needs no room before its reserved start. A user's own limits delay nobody else. */
 static void check_awaited(struct check *c, const struct entry *waiting, struct now now)
 {
     bool fits;
@@ -277,6 +284,7 @@ static void check_awaited(struct check *c, const struct entry *waiting, struct n
     struct sched_extension x = { .verdict = EXTENSION_AWAITED,
                                  .reserved_for = waiting->id,
                                  .from_us = room_us(c, &over, c->e->limit_us) };
+    x.from_us = MAX_OF(x.from_us, reserved_start_us(c->s, waiting));
     if (room_us(c, &over, c->result.max_limit_us) <= x.from_us)
         return;
     x.max_limit_us = limit_until(c, x.from_us);

@@ -5,7 +5,8 @@
  * of them. Where the GPUs are reserved for an unknown start, it may run as long as a job that
  * backfills them now. The new limit must also be one that the job could be submitted with, and if
  * what remains of it makes the job a long one (job_is_longer), the limits on long jobs must have room for it. It must not move
- * the time by which a limit that several users share has room for a pending job.
+ * the time by which a limit that several users share has room for a pending job, or only up to that
+ * job's reserved start.
  *
  * A job without --time is sure only of its nominal length. A limit of its own beyond that is checked
  * against the time windows and the limits, even if it is shorter than the present one.

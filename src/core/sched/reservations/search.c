@@ -54,7 +54,6 @@ static bool follows_window(const struct sched *s, int64_t from_us)
     return false;
 }
 
-/* Respects the earlier reservations, or with `all` every other one. */
 /* A reservation does not move to a time at which other jobs may still fill its job's limits. */
 static int64_t limits_room_us(struct sched *s, const struct inventory *inv, const struct entry *e,
                               struct reservation_position position)
@@ -65,6 +64,7 @@ static int64_t limits_room_us(struct sched *s, const struct inventory *inv, cons
     return room_us == INT64_MAX ? 0 : room_us;
 }
 
+/* Respects the earlier reservations, or with `all` every other one. */
 static bool search(struct sched *s, const struct inventory *inv, struct entry *e,
                    struct reservation_position position, bool all, int64_t before_us,
                    struct now now, struct reservation *ret)
