@@ -164,6 +164,7 @@ paths:
                 required: [moved_jobs, blocked_jobs]
                 properties:
                   moved_jobs: {type: integer, description: Jobs that have got another account or QOS since divvyd was started or reloaded}
+                  shortened_jobs: {type: integer, description: Waiting jobs without `--time` that have got a shorter time limit since then}
                   blocked_jobs: {type: integer, description: Waiting jobs that cannot start until they or the configuration are changed}
         default: {$ref: "#/components/responses/Error"}
     post:

@@ -48,7 +48,7 @@ static int prepare_spec(struct lowered_limits *l, const struct job *j, struct er
 static void add_note(const struct job *j)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    text_add(&t, "this job had no --time, and the maximum was lowered while it waited, so its time "
+    text_add(&t, "this job had no --time, and its maximum was lowered while it waited, so its time "
                  "limit became ");
     text_add_limit(&t, j->limit_us);
     job_add_note(j, (struct job_note){ .text = t.buf, .topic = NOTE_LOWERED_LIMIT });

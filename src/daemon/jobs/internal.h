@@ -30,7 +30,7 @@ struct readmission {
     bool has_refused;       /* false: no job has a `refusal` */
     uint64_t users_version; /* at the latest check */
     int64_t retry_boot_us;  /* for the jobs whose lookup has failed; 0: there are none */
-    uint64_t moved;
+    uint64_t moved, shortened;
 };
 
 /* See host_crash.h. */

@@ -13,6 +13,7 @@
 #include "core/sched/order/next_job.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/dependency_counts.h"
+#include "daemon/jobs/notes/notes.h"
 #include "daemon/jobs/readmission.h"
 #include "daemon/users/users.h"
 
@@ -63,6 +64,8 @@ int job_change(struct job *j, const struct job_spec *s, bool names_limit, struct
         r = store_set_start_estimate(d->store, j->id, 0, e);
     if (r < 0)
         return r;
+    if (job_lacks_time(&j->facts) && f.limit_us != j->limit_us)
+        job_remove_note(j, NOTE_LOWERED_LIMIT);
     auto_free char *name = text_dup(s->name);
     job_counts_remove(j);
     job_name_free(j);

@@ -189,6 +189,8 @@ static const char *time_refusal(const struct job *j)
     text_add(&t, "its time limit must be at most ");
     text_add_limit(&t, longest_limit_us(j));
     text_add(&t, "; change its --time");
+    if (job_lacks_time(&j->facts)) /* nothing else keeps a default from being lowered */
+        text_add(&t, " and --signal");
     return intern(j->daemon, t.buf);
 }
 
@@ -357,6 +359,7 @@ static void check_jobs(struct daemon *d, bool all)
             break; /* all state is loaded again */
     }
     d->jobs->readmission.moved += p.moved;
+    d->jobs->readmission.shortened += p.lowered.count;
     d->jobs->readmission.has_refused |= p.refused > 0;
     log_pass(&p);
 }
@@ -411,7 +414,8 @@ static bool is_too_large(const struct job *j, struct now now)
 
 struct readmission_counts readmission_count(struct daemon *d)
 {
-    struct readmission_counts counts = { .moved = d->jobs->readmission.moved };
+    struct readmission_counts counts = { .moved = d->jobs->readmission.moved,
+                                         .shortened = d->jobs->readmission.shortened };
     struct now now = clock_now();
     const struct job *j;
     (void)gpus_current_inventory(d);

@@ -39,8 +39,9 @@ int readmission_owner(const struct job *j, struct api_caller *ret, struct err *e
 bool readmission_is_too_long(const struct job *j, int64_t limit_us);
 
 struct readmission_counts {
-    uint64_t moved;   /* to another account or QOS, since divvyd was started or reloaded */
-    uint64_t blocked; /* waiting jobs that are refused, or too large for a limit */
+    uint64_t moved;     /* to another account or QOS, since divvyd was started or reloaded */
+    uint64_t shortened; /* jobs without --time that got a lower limit, since then */
+    uint64_t blocked;   /* waiting jobs that are refused, or too large for a limit */
 };
 /* Visits every job. */
 struct readmission_counts readmission_count(struct daemon *d);

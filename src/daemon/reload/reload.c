@@ -289,6 +289,7 @@ static int get_effect(struct daemon *d, struct route_call *c, struct err *e)
     struct readmission_counts counts = readmission_count(d);
     json_t *j = json_object();
     json_put_u64(j, "moved_jobs", counts.moved);
+    json_put_u64(j, "shortened_jobs", counts.shortened);
     json_put_u64(j, "blocked_jobs", counts.blocked);
     return commit_defer_json(d, c->req, j);
 }

@@ -169,7 +169,7 @@ def test_answers_are_as_the_document_says(api):
     assert expect(api, "POST", "/v1/health", {"action": "out", "gpus": [1]})["cards"][1]["state"] == "sick"
     assert expect(api, "POST", "/v1/health", {"action": "clear", "gpus": [1]})["cards"][1]["state"] == "ok"
     assert expect(api, "POST", "/v1/reload") == {"changed": False}
-    assert expect(api, "GET", "/v1/reload") == {"moved_jobs": 0, "blocked_jobs": 0}
+    assert expect(api, "GET", "/v1/reload") == {"moved_jobs": 0, "shortened_jobs": 0, "blocked_jobs": 0}
     assert expect(api, "GET", "/v1/health")["cards"][1]["events"][0]["kind"] == "by_hand"
     assert expect(api, "GET", "/v1/gpu-events")["events"]
     assert "gpu0" in expect(api, "GET", "/v1/usage/summary")["gpus"]

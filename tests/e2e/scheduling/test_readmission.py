@@ -138,7 +138,7 @@ def test_a_copy_gets_the_current_default_account(box):
         (("--qos", "top"), "qos: {top: {priority: 1}}", "", "there is no QOS 'top'"),
         (("--time", "5d"), "max_time: 7d", "max_time: 3d", "at most 3d"),
         (("--time", "5h"), "", "user_limits: {max_time: 4h}", "at most 4h"),
-        (("--signal", "USR1@5h"), "default_time: 7d", "default_time: 4h\nmax_time: 4h", "change its --time"),
+        (("--signal", "USR1@5h"), "default_time: 7d", "default_time: 4h\nmax_time: 4h", "and --signal"),
     ],
     ids=["user", "account", "qos-users", "qos", "max-time", "user-time", "early-signal"],
 )
@@ -193,6 +193,18 @@ def test_a_lower_max_time_strands_no_job_without_time(box, before, after, hours)
 
 
 @slow
+@pytest.mark.parametrize("soft", ["on", "off"])
+def test_the_advice_frees_a_job_whose_signal_is_too_early_for_a_new_max_time(box, soft):
+    site = Site(box, 1, f"soft_defaults: {soft}", "default_time: 7d")
+    job = site.submit(*GPU, "--signal", "USR1@5h", "--hold", command=("--", "true"))
+    site.reload(f"soft_defaults: {soft}", "default_time: 4h", "max_time: 4h")
+    site.divvy.run("release", job)
+    site.expect_refused(job, "at most 4h; change its --time and --signal")
+    site.divvy.run("change", job, "--time", "4h", "--signal", "USR1@1h", user=ANNA)
+    assert site.divvy.wait(job)["state"] == "completed"
+
+
+@slow
 def test_a_default_changes_only_once_it_waits_and_is_too_long(box):
     site = Site(box, 1, "default_time: 5h")
     divvy = site.divvy
@@ -201,8 +213,12 @@ def test_a_default_changes_only_once_it_waits_and_is_too_long(box):
     waiting = site.submit(*GPU, "--hold")
     site.reload("default_time: 1h", "max_time: 5h")
     assert divvy.show(waiting)["limit_us"] == 5 * HOUR
-    site.reload("default_time: 1h", "max_time: 2h")
+    site.configure("default_time: 1h", "max_time: 2h")
+    assert "1 waiting job without --time got a shorter time limit" in divvy.run("reload").stdout
     assert [divvy.show(job)["limit_us"] for job in (running, waiting)] == [5 * HOUR, HOUR]
+    assert "became 1h" in " ".join(divvy.run("show", waiting).stdout.split())
+    divvy.run("change", waiting, "--time", "2h", user=ANNA)
+    assert "became 1h" not in " ".join(divvy.run("show", waiting).stdout.split())
     assert divvy.show(divvy.submit("--again", done, user=ANNA))["limit_us"] == HOUR
     divvy.run("requeue", running)
     until(lambda: divvy.show(running)["attempt"] == 2, "it runs again")

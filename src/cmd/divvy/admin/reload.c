@@ -74,10 +74,14 @@ static json_t *fetch_effect(const char *root)
 static void add_effect(struct text *t, const json_t *effect)
 {
     int64_t moved = json_get_integer(effect, "moved_jobs");
+    int64_t shortened = json_get_integer(effect, "shortened_jobs");
     int64_t blocked = json_get_integer(effect, "blocked_jobs");
     if (moved)
         text_addf(t, "%" PRId64 " waiting job%s moved to another account or QOS\n", moved,
                   moved == 1 ? "" : "s");
+    if (shortened)
+        text_addf(t, "%" PRId64 " waiting job%s without --time got a shorter time limit\n",
+                  shortened, shortened == 1 ? "" : "s");
     if (blocked)
         text_addf(t,
                   "%" PRId64 " waiting job%s cannot start under this configuration; divvy queue "
@@ -105,6 +109,7 @@ int subcommand_reload(struct session *s, int argc, char **argv)
         auto_json json_t *j = json_object();
         json_put_bool(j, "changed", r > 0);
         copy_count(j, effect, "moved_jobs");
+        copy_count(j, effect, "shortened_jobs");
         copy_count(j, effect, "blocked_jobs");
         return subcommand_print_json(j);
     }

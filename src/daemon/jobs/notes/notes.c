@@ -55,6 +55,14 @@ bool job_has_note(const struct job *j, const char *topic)
     return job_notes_find(notes, topic) >= 0;
 }
 
+void job_remove_note(const struct job *j, const char *topic)
+{
+    auto_json json_t *notes = load(j);
+    int at = job_notes_find(notes, topic);
+    if (at >= 0 && json_array_remove(notes, (size_t)at) == 0)
+        save(j, notes);
+}
+
 void job_import_notes(const struct job *j, int dir)
 {
     auto_json json_t *reported = jobdir_read_notes(dir);
