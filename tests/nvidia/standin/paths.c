@@ -2,6 +2,7 @@
 
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <link.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
@@ -18,7 +19,7 @@ static bool is_file(const struct stat *st, const char *path)
 }
 
 /* The simulated libraries have the same names, and a link can give NVIDIA's any other. */
-enum caller paths_caller(const void *address)
+static enum caller identify_caller(const void *address)
 {
     /* The test of the persistence daemon installs the last two. */
     static const char *const like_nvml[] = { INSTALLED "/lib/libnvidia-ml.so.1",
@@ -32,6 +33,46 @@ enum caller paths_caller(const void *address)
         if (is_file(&st, like_nvml[i]))
             return CALLER_NVML;
     return is_file(&st, INSTALLED "/cuda/libcuda.so.1") ? CALLER_CUDA : CALLER_OTHER;
+}
+
+/* A loaded library. Another one can take its place only after an unload. */
+struct library {
+    uintptr_t base;
+    unsigned long long unloads;
+};
+
+struct search {
+    uintptr_t address;
+    struct library found;
+};
+
+static int match_library(struct dl_phdr_info *info, size_t size, void *data)
+{
+    struct search *search = data;
+    (void)size;
+    for (size_t i = 0; i < info->dlpi_phnum; i++) {
+        const ElfW(Phdr) *segment = &info->dlpi_phdr[i];
+        if (search->address - (info->dlpi_addr + segment->p_vaddr) < segment->p_memsz) {
+            search->found = (struct library){ info->dlpi_addr, info->dlpi_subs };
+            return 1;
+        }
+    }
+    return 0;
+}
+
+/* NVML names thousands of paths for one command, so its library is remembered. */
+enum caller paths_caller(const void *address)
+{
+    static _Thread_local struct library nvml;
+    struct search search = { .address = (uintptr_t)address };
+    if (!dl_iterate_phdr(match_library, &search))
+        return CALLER_OTHER;
+    if (nvml.base && nvml.base == search.found.base && nvml.unloads == search.found.unloads)
+        return CALLER_NVML;
+    enum caller caller = identify_caller(address);
+    if (caller == CALLER_NVML)
+        nvml = search.found;
+    return caller;
 }
 
 static bool is_driver_path(const char *path)
