@@ -33,13 +33,13 @@ def long_past(box, machine):
     return box.divvy
 
 
+@pytest.mark.smoke
 def test_a_user_with_few_jobs_finds_them_behind_those_of_others(long_past):
     found = long_past.json("queue", "--ended", "--user", "anna")
     assert [job["user"] for job in found["jobs"]] == ["anna"] * 3
     assert "older" not in found
 
 
-@pytest.mark.smoke
 def test_what_is_left_out_of_a_list_is_told(long_past):
     done = long_past.run("queue", "--ended", "--json")
     assert done.stdout.count('"id"') >= NEWEST
