@@ -447,7 +447,12 @@ static void no_pool(const struct facts *f, struct findings *ret)
             return;
     struct finding *x = finding_add(ret, "jobs are waiting, but no GPU is in pool queue");
     finding_why(x, "A new GPU stays in pool off until an operator assigns it to a scheduler.");
-    finding_next(x, "divvy pool gpu%u queue", f->managed.gpus[0].gpu.ordinal);
+    for (size_t i = 0; i < f->managed.gpu_count; i++)
+        if (f->managed.gpus[i].pool == POOL_OFF) {
+            finding_next(x, "divvy pool gpu%u queue", f->managed.gpus[i].gpu.ordinal);
+            return;
+        }
+    finding_next(x, "divvy gpus");
 }
 
 static bool slurm_has(const struct facts *f, const struct gpu *c)

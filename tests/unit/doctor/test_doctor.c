@@ -942,6 +942,27 @@ static void test_a_display_is_stopped_before_the_reset(void **state)
     }
 }
 
+static void test_waiting_jobs_are_offered_only_an_unassigned_gpu(void **state)
+{
+    (void)state;
+    for (int has_unassigned = 0; has_unassigned < 2; has_unassigned++) {
+        AUTO(facts) struct facts f = FACTS_INIT;
+        AUTO(findings) struct findings found = FINDINGS_INIT;
+        healthy(&f);
+        f.jobs_wait = true;
+        manage(&f)->pool = POOL_VGPU;
+        struct inventory_gpu *second = manage(&f);
+        second->gpu.ordinal = 1;
+        second->pool = has_unassigned ? POOL_OFF : POOL_VGPU;
+        doctor_diagnose(&f, &found);
+        const char *advice = "";
+        for (size_t i = 0; i < found.count; i++)
+            if (!strcmp(found.list[i].id, "no-pool"))
+                advice = found.list[i].next[0];
+        assert_string_equal(advice, has_unassigned ? "divvy pool gpu1 queue" : "divvy gpus");
+    }
+}
+
 static void test_gpus_have_the_ordinals_of_divvyd(void **state)
 {
     (void)state;
@@ -1059,6 +1080,7 @@ int main(void)
         cmocka_unit_test(test_an_unhealthy_gpu_is_reported_once_with_a_working_reset),
         cmocka_unit_test(test_the_worst_comes_first_and_names_its_gpus),
         cmocka_unit_test(test_a_display_is_stopped_before_the_reset),
+        cmocka_unit_test(test_waiting_jobs_are_offered_only_an_unassigned_gpu),
         cmocka_unit_test(test_gpus_have_the_ordinals_of_divvyd),
         cmocka_unit_test(test_containers_are_known_by_their_cgroup),
         cmocka_unit_test(test_versions_are_read_from_both_kinds_of_module),
