@@ -48,7 +48,7 @@ struct slurm_sync_state {
     } summary;
     struct {
         int64_t searched_boot_us; /* or the start of sync */
-        unsigned registrations;   /* that slurmd was asked for */
+        unsigned searches;        /* while slurmd ran */
         bool done;
     } dead_jobs;
 };
