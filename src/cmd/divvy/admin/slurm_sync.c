@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -31,21 +32,28 @@
 #define VERIFY_CONSTANT_US (30 * CLOCK_SECOND)
 #define PROBE_US (4 * CLOCK_SECOND) /* less than WAIT_MS, so every idle round probes the plugin */
 #define LINGER_US CLOCK_MINUTE      /* how long a process may outlast its lease */
+#define OUTPUT_MAX (16u << 20)
 #define DRAIN_REASON "divvy: "
 #define PLUGIN_REASON "plugin unavailable"
 
 int sync_command(char *const *argv, char **ret_output, struct err *e)
 {
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    auto_close int fd = memfd_create(argv[0], MFD_CLOEXEC);
+    if (fd < 0)
+        return err_sys(e, "cannot run %s", argv[0]);
     struct subprocess r = { .argv = argv,
+                            .stdout_fd = &fd,
                             .limit_us = SYNC_COMMAND_US,
                             .keep_bytes = SUBPROCESS_OUTPUT_MAX };
     int code = subprocess_run(&r, &end, e);
     if (code == 0)
         code = subprocess_check_result(&end, argv[0], e);
-    if (code == 0 && ret_output)
-        *ret_output = text_dup(end.output ? end.output : "");
-    return code;
+    if (code < 0 || !ret_output)
+        return code;
+    auto_free char *path = text_fmt("/proc/self/fd/%d", fd);
+    (void)lseek(fd, 0, SEEK_SET); /* file_read shares the offset; it cannot fail */
+    return file_read(AT_FDCWD, path, OUTPUT_MAX, ret_output, NULL, e);
 }
 
 /* Reports an error once per outage. */

@@ -53,7 +53,10 @@ struct slurm_sync_state {
     } dead_jobs;
 };
 
-/* Runs a Slurm command. `ret_output` may be NULL; else the caller frees it. */
+/*
+ * Runs a Slurm command. `ret_output` may be NULL; else the caller frees it. It omits standard error,
+ * where every command repeats its warnings about slurm.conf.
+ */
 int sync_command(char *const *argv, char **ret_output, struct err *e);
 
 /* Handles the jobs that wait for slices (slurm/conf/slice_wait.h). Reports its failures itself. */

@@ -10,7 +10,7 @@
 
 #define CHANGE_EVERY_US (5 * CLOCK_SECOND) /* at most, however many jobs start */
 
-/* A longer one could not be read back, and would displace the rest of `scontrol show node`. */
+/* It is one argument of scontrol, and part of every `scontrol show node`. */
 #define SUMMARY_MAX (SUBPROCESS_OUTPUT_MAX * 3 / 4)
 
 static size_t count_nodes(const struct slurm_lines *conf)
