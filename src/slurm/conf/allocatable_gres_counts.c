@@ -33,14 +33,14 @@ bool slurm_allocates_gpu(const struct inventory_gpu *gpu, bool all_requests)
     return !gpu_mode_allows_slices(gpu->mode) || !gpu->gpu.mig_capable;
 }
 
-static bool is_healthy(const struct inventory_gpu *c)
+bool slurm_gpu_is_healthy(const struct inventory_gpu *c)
 {
     return c->gpu.health == GPU_OK && !c->quarantined && health_accepts_jobs(c->health.state);
 }
 
 static bool works(const struct inventory_gpu *c)
 {
-    return is_healthy(c) && !c->reserved[0];
+    return slurm_gpu_is_healthy(c) && !c->reserved[0];
 }
 
 static bool add_whole_gpus(struct text *t, const struct inventory *inv, bool all_requests,
@@ -59,7 +59,7 @@ static bool add_whole_gpus(struct text *t, const struct inventory *inv, bool all
 
 void slurm_add_drain_reason(struct text *t, const struct inventory *inv, bool all_requests)
 {
-    if (!add_whole_gpus(t, inv, all_requests, "unhealthy ", is_healthy))
+    if (!add_whole_gpus(t, inv, all_requests, "unhealthy ", slurm_gpu_is_healthy))
         (void)add_whole_gpus(t, inv, all_requests, "reserved ", works); /* nothing follows it */
 }
 

@@ -70,6 +70,9 @@ void slurm_counts_done(struct slurm_counts *c);
 /* Would Slurm allocate this GPU itself, as a plain gpu GRES, if it is in pool slurm? */
 bool slurm_allocates_gpu(const struct inventory_gpu *gpu, bool all_requests);
 
+/* False if it is lost, quarantined or out of service. */
+bool slurm_gpu_is_healthy(const struct inventory_gpu *c);
+
 /* Counts the GPUs of pool slurm: as plain gpu GRES, or else as slices and units. */
 void slurm_count_gres(const struct inventory *inv, struct slurm_counts *ret);
 

@@ -182,6 +182,11 @@ def test_maintenance_of_a_whole_gpu_drains_the_node(box, site):
     assert sync(box, site, "State=MIXED+DRAIN+REBOOT_REQUESTED Reason=divvy: disk unavailable") == []
     box.divvy.run("health", "out", "gpu1")
     assert sync(box, site, "Gres=gpu:2 State=IDLE") == ["state=drain reason=divvy: unhealthy gpu1"]
+    box.divvy.run("pool", "gpu1", "off")
+    assert sync(box, site, f"{drained}divvy: unhealthy gpu1 [root]") == []
+    assert sync(box, site, "Gres=gpu:2 State=IDLE") == []  # the site watches the GPUs in pool off itself
+    (site / "gres.conf").write_text("Name=gpu File=/dev/nvidia0\n")
+    assert sync(box, site, f"{drained}divvy: unhealthy gpu1 [root]") == ["state=resume"]
 
 
 def test_the_warning_about_preemption_is_no_failure(box, site):

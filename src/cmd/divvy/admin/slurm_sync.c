@@ -224,6 +224,8 @@ static int send_drain(struct slurm_sync_state *s, const char *shown, const char 
     bool plugin_unverified = needs_plugin(s) && s->plugin.state == SLURM_PLUGIN_UNKNOWN;
     if (plugin_unverified && text_same(named, PLUGIN_REASON))
         return 0; /* an earlier sync knew more */
+    if (!drain[0] && text_starts(named, "unhealthy ") && s->lists_faulty_gpu)
+        return 0; /* a GPU in pool off starts no drain, but moving it there repairs nothing */
     int r = drain[0] ? update_node(s, "state=drain", reason, e)
                      : update_node(s, "state=resume", NULL, e);
     if (r == 0)
@@ -364,6 +366,40 @@ static void probe_plugin(struct slurm_sync_state *s)
     }
 }
 
+/* A lost GPU no longer reports its number, so its file belongs to no GPU. */
+static bool is_file_of_faulty_gpu(const char *path, void *rules)
+{
+    if (!text_starts(path, "/dev/nvidia") || !text_is_digits(path + strlen("/dev/nvidia")))
+        return false;
+    const struct inventory_gpu *gpu = slurm_gpu_of(rules, path);
+    return !gpu || !slurm_gpu_is_healthy(gpu);
+}
+
+static bool has_faulty_gpu_in_pool_off(const struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inv->gpus[i].pool == POOL_OFF && !slurm_gpu_is_healthy(&inv->gpus[i]))
+            return true;
+    return false;
+}
+
+/* Slurm allocates a GPU in pool off while gres.conf lists it. */
+static bool lists_faulty_gpu(const struct slurm_sync_state *s, const struct inventory *inv)
+{
+    AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
+    struct err e = ERR_INIT;
+    if (!has_faulty_gpu_in_pool_off(inv) || slurm_site_read(s->call->dir, s->node, &site, &e) < 0)
+        return false;
+    struct slurm_rule_context rules = { .site = &site };
+    const struct slurm_line *line;
+    bool found = false;
+    site.inv = *inv;
+    for (size_t i = 0; !found && (line = slurm_gres_line(&rules, &i));)
+        found = slurm_hostlist_for_each(slurm_line_files(line), is_file_of_faulty_gpu, &rules);
+    site.inv = (struct inventory){ .gpu_count = 0 }; /* borrowed */
+    return found;
+}
+
 static int sync_node(struct slurm_sync_state *s, json_t *leases, struct err *e)
 {
     AUTO(slurm_counts)
@@ -378,6 +414,7 @@ static int sync_node(struct slurm_sync_state *s, json_t *leases, struct err *e)
     slurm_count_gres(&inv, &counts);
     counts.lists_surplus = strstr(s->gres, SLURM_SURPLUS);
     slurm_add_gres(&gres, &counts);
+    s->lists_faulty_gpu = lists_faulty_gpu(s, &inv);
     if (needs_plugin(s))
         probe_plugin(s);
     if (needs_plugin(s) && s->plugin.state == SLURM_PLUGIN_NOT_LOADED)

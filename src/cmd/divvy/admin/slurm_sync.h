@@ -17,6 +17,7 @@ struct slurm_sync_state {
     bool all_requests;         /* it has requests=all, and this node is set up for that */
     bool has_placeholder_node; /* pending jobs are then never held for BadConstraints */
     bool recounted;            /* counts were sent since such jobs were last released */
+    bool lists_faulty_gpu;     /* gres.conf has an unhealthy GPU that is in pool off */
     char *sent;                /* the counts that slurmctld last accepted; NULL: none yet */
     char *drain;               /* why the node had to be drained at that time, or "" */
     char *script;              /* the site's job_submit.lua; NULL: this node has no copy */
