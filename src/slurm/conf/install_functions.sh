@@ -215,7 +215,7 @@ ports_of() { # NAME
     setting AccountingStoragePort 6819
 }
 
-# Each machine must reach Slurm's daemons on all others, and an srun that waits there.
+# Each machine must reach Slurm's daemons on all others, and an srun that waits there. Warns on descriptor 3.
 check_connections() {
     local i port listening pid range machines=("${nodes[@]}") logins=("${hosts[@]}") targets=() pids=()
     [[ " ${nodes[*]} " = *" $controller "* ]] || machines+=("$controller") logins+=('')
@@ -223,6 +223,9 @@ check_connections() {
     for i in "${!machines[@]}"; do
         read -r listening pid < <(on "${logins[i]}" listen "$range")
         pids+=("$pid")
+        if [ -z "$pid" ] && on "${logins[i]}" true; then
+            echo "Perl cannot listen on ${machines[i]}, so a firewall there may go unnoticed; srun would then hang" >&3
+        fi
         for port in $(ports_of "${machines[i]}") "${listening:-${range#*-}}"; do
             targets+=("${machines[i]}:${port:-$unused_port}:${listening:-none}") # without Perl, nothing listens
         done
@@ -249,15 +252,28 @@ check_database() {
     [ -z "$(ls -A $state 2>/dev/null)" ] || echo "$state has the state of another cluster"
 }
 
-# Slurm kills the jobs of a node that leaves, or whose plain GPUs change.
+cpu_layout() { # NODE FILE
+    grep -iE "^NodeName=($1|DEFAULT) " "$2" | settings | grep -iE '^(CPUs|Boards|Sockets|SocketsPerBoard|CoresPerSocket|ThreadsPerCore)='
+}
+
+has_partition() { settings "$2" | grep -ixF "PartitionName=$1" >/dev/null; } # NAME FILE
+
+# Slurm kills the jobs of a node or partition that leaves, and of a node whose plain GPUs or cores change.
 check_running_jobs() {
-    local node
+    local node partition
     [ -e $records/accounts ] && scontrol ping >/dev/null 2>&1 || return 0
     for node in $(scontrol show hostnames "$(squeue -h -t running,suspended -o %N | paste -sd,)" 2>/dev/null | sort -u); do
         if ! grep -q "^NodeName=$node " slurm.conf; then
             echo "jobs run on $node, which slurm.conf no longer has; drain it first"
         elif [ "$(grep "^NodeName=$node " gres.conf)" != "$(grep "^NodeName=$node " $etc/gres.conf)" ]; then
             echo "jobs run on $node, whose GPUs change; drain it first"
+        elif [ "$(cpu_layout "$node" slurm.conf)" != "$(cpu_layout "$node" $etc/slurm.conf)" ]; then
+            echo "jobs run on $node, whose CPUs change; drain it first"
+        fi
+    done
+    for partition in $(squeue -ah -o %P | tr , '\n' | sort -u); do
+        if has_partition "$partition" $etc/slurm.conf && ! has_partition "$partition" slurm.conf; then
+            echo "jobs run or wait in the partition $partition, which slurm.conf no longer has; let them end first"
         fi
     done
 }
@@ -268,10 +284,12 @@ settings() { sed 's/#.*//' "$@" | tr -s ' \t' '\n' | sort -u; }
 
 edited_settings() { settings ./*.conf | grep -vxFf <(settings <<<"$generated"); }
 
-# Newly generated files must not undo what an administrator changed in the previous ones.
+# Newly generated files must not undo what an administrator changed in the previous ones. The GPUs are exempt:
+# `divvy slurm conf --diff` edits their settings too, and the new files describe them as they are now.
 check_edits() {
     [ -s $records/edits ] && [ "$(cat $records/generation)" != "$(generation)" ] || return 0
     grep -vxFf <(settings ./*.conf) $records/edits |
+        grep -vxE 'Gres=.*|File=/dev/nvidia.*|Features=divvy_[^,]*|include|.*/divvy-plugin.conf' |
         sed "s|^|these files lack an earlier edit; repeat it, or delete it from $records/edits: |"
 }
 
@@ -313,7 +331,7 @@ check_all() {
             check_clock "${hosts[i]}" 2>/dev/null
         } | sed "s/^[^ ]/${nodes[i]}: &/"
     done
-    check_connections 2>/dev/null
+    check_connections 3>&2 2>/dev/null
 }
 
 # ---- changes: each can be repeated, and a record precedes what it records ----
@@ -449,6 +467,7 @@ main() {
     for i in "${!nodes[@]}"; do
         [ "${nodes[i]}" = "$controller" ] && hosts+=('') || hosts+=("${servers[i]}")
     done
+    [ ! -e divvy-plugin.conf ] || node_files+=(divvy-plugin.conf) # from the patch that gives Divvy its first GPU
     for file in "${node_files[@]}" slurmdbd.conf; do
         content[$file]=$(base64 <"$file") || exit
     done

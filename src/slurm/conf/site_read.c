@@ -77,6 +77,8 @@ static int follow_plugin_conf(const struct reader *rd, const char *from, const c
                                ? text_dup(slurm_plugin_include_target(include))
                                : plugin_conf_beside(from);
     int r = read_one(rd, path, depth + 1, e);
+    if (r == -ENOENT && depth > 0) /* the include is in a directory such as plugstack.conf.d */
+        r = read_one(rd, slurm_plugin_include_target(include), depth + 1, e);
     return r == -ENOENT ? 0 : r;
 }
 
