@@ -22,6 +22,14 @@ unshare --time --boottime=-"$(cut -d. -f1 /proc/uptime)" --fork sh -c '
     for unit in slurmctld slurmd divvy-slurm-sync; do systemctl restart $unit; done'
 """
 
+# The same for another node.
+NODE_POWER_CUT = """
+kill -KILL "$(cat /run/slurmd.main)" "$(cat /run/divvy-slurm-sync.main)" $(pgrep -x slurmstepd) $(pgrep -u alice)
+sleep 2
+unshare --time --boottime=-"$(cut -d. -f1 /proc/uptime)" --fork sh -c '
+    for unit in slurmd divvy-slurm-sync; do systemctl restart $unit; done'
+"""
+
 
 def generate(lab):
     lab.login.run(
@@ -81,6 +89,35 @@ def test_a_firewall_is_found_before_any_change(lab):
     assert lab.alice.run("srun", "-w", other.name, "hostname").stdout == f"{other.name}\n"
 
 
+def test_an_edit_that_would_end_jobs_is_refused(joined):
+    login, other = joined.nodes
+    job = joined.alice.submit("echo up; sleep 900", "--gres=gpu:1", "-w", other.name)
+    until(lambda: login.said(job), "it runs", every=0.3)
+    conf = "/run/root/slurm/slurm.conf"
+    edits = {
+        f"/^NodeName={other.name} /s/CPUs=.*ThreadsPerCore=[0-9]*/CPUs=1/": f"{other.name}, whose CPUs change",
+        "s/^PartitionName=main/PartitionName=gpu/": "the partition main",
+    }
+    for edit, problem in edits.items():
+        login.run("sed", "-i.before", edit, conf)
+        done = install(joined)
+        assert done.returncode == 1 and problem in done.stderr, done.stderr
+        login.run("mv", f"{conf}.before", conf)
+
+    login.run("sed", "-i", f"/^NodeName={other.name} /s/$/ CoreSpecCount=1/", conf)
+    done = install(joined)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert running(joined) == {job} and login.restarts()[job] == 0
+
+
+def test_a_warning_about_slurm_conf_does_not_hide_the_nodes(lab):
+    lab.login.run("sed", "-i", "s/ CPUs=[0-9]*/ CPUs=997/", "/run/root/slurm/slurm.conf")
+    done = install(lab)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "CPUs=997" in lab.login.run("sinfo").stderr
+    until(lambda: lab.alice.run("divvy", "top", "--once").stdout.count("gpu1 ") == 2, "top has all GPUs", every=1)
+
+
 def test_screens_and_messages_are_true_on_a_gpu_server(joined):
     for node in joined.nodes:
         until(
@@ -106,6 +143,101 @@ def test_the_jobs_that_died_with_the_login_node_do_not_count_as_running(joined):
     assert (login.restarts()[batch], login.restarts()[survivor]) == (1, 0)
     assert alice.run("srun", "--gres=gpu:2", "-w", login.name, "hostname").stdout == f"{login.name}\n"
     assert other.state() != "down"
+
+
+def start(cluster, name, launcher, on):
+    """Starts an interactive job, and returns its ID."""
+    work = f"sh -c 'echo $SLURM_JOB_ID >{name}; exec sleep 900'"
+    cluster.alice.run("sh", "-c", f"setsid {launcher} {work} >{name}.log 2>&1 </dev/null &", on=on)
+    file = cluster.alice.home / name
+    until(lambda: file.exists() and file.read_text(), f"{name} runs", every=0.3)
+    return int(file.read_text())
+
+
+def running(cluster):
+    return {job for job, state in cluster.login.jobs().items() if state in ("RUNNING", "SUSPENDED")}
+
+
+def test_a_reboot_cancels_no_job_that_has_a_process_elsewhere(joined):
+    login, other = joined.nodes
+    shell = start(joined, "shell", f"salloc --mem=10 -w {login.name}", on=other)
+    dead = start(joined, "dead", f"srun --mem=10 -w {login.name}", on=login)
+    login.run("bash", "-c", POWER_CUT)
+    until(lambda: (jobs := running(joined)) and dead not in jobs, "the dead job ends", every=1)
+    assert running(joined) == {shell}
+    done = joined.alice.run("srun", f"--jobid={shell}", "hostname", on=other)
+    assert done.stdout == f"{login.name}\n"
+
+
+def test_a_job_on_two_nodes_is_cancelled_when_both_have_rebooted(joined):
+    login, other = joined.nodes
+    wide = start(joined, "wide", "srun --mem=10 -N2", on=login)
+    dead = start(joined, "dead", f"srun --mem=10 -w {login.name}", on=login)
+    login.run("bash", "-c", POWER_CUT)
+    until(lambda: (jobs := running(joined)) and dead not in jobs, "the dead job ends", every=1)
+    assert running(joined) == {wide}
+    other.run("bash", "-c", NODE_POWER_CUT)
+    until(lambda: not running(joined), "the job on both nodes ends", every=1)
+
+
+def test_a_step_of_the_clock_cancels_nothing(joined):
+    """To Slurm, a clock that steps forward is a later boot time, like a shorter uptime."""
+    other = joined.nodes[1]
+    busy = start(joined, "busy", f"srun --mem=10 -w {other.name}", on=other)
+    idle = start(joined, "idle", f"salloc --mem=10 -w {other.name}", on=other)
+    restart = "for unit in slurmd divvy-slurm-sync; do systemctl restart $unit; done"
+    other.run(
+        "sh", "-c", 'sleep 2; unshare --time --boottime=-"$(cut -d. -f1 /proc/uptime)" --fork sh -c "$0"', restart
+    )
+    other.run("sleep", "30", timeout=LONG)  # two searches
+    assert running(joined) == {busy, idle}
+
+
+def test_slurmd_survives_a_device_file_that_appears_late_in_the_boot(joined):
+    login = joined.login
+    batch = joined.alice.submit("echo up; sleep 900", "--gres=gpu:1", "-w", login.name)
+    until(lambda: login.said(batch), "it runs", every=0.3)
+    # slurmd waits for 20 seconds, and SIGHUP would kill it. The first search of sync is after 12.
+    login.run("bash", "-c", f"mv /dev/nvidia1 /dev/late{POWER_CUT}sleep 16; mv /dev/late /dev/nvidia1")
+    until(lambda: login.jobs() and batch not in running(joined), "the job is requeued", every=1)
+    assert_in_service(joined, login)
+
+
+def test_without_perl_the_script_says_what_it_did_not_test(lab):
+    other = lab.nodes[1]
+    other.run("mount", "--bind", "/bin/false", "/usr/bin/perl")
+    done = install(lab)
+    assert done.returncode == 0 and done.stderr.count("Perl cannot listen") == 1, done.stderr
+    assert f"Perl cannot listen on {other.name}" in done.stderr
+
+
+def test_a_lost_gpu_keeps_the_node_drained_until_the_files_omit_it(joined):
+    login, other = joined.nodes
+    other.machine.sim("fault", "gpu1", "xid:79")
+    until(lambda: "drain" in login.state(other.name), "the node is drained", every=0.5)
+    other.divvy.run("pool", "gpu1", "off")
+    other.run("divvy", "slurm", "sync", "--once")
+    assert "drain" in login.state(other.name)
+    login.run("mv", "/run/root/slurm", "/run/root/old")
+    generate(joined)
+    done = install(joined)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert_in_service(joined, other)
+
+
+def test_new_files_are_accepted_after_a_change_of_the_division(joined):
+    login, other = joined.nodes
+    other.divvy.run("mode", "gpu1", "shared")
+    diff = "cd $(mktemp -d) && tar -x && divvy slurm conf --diff --all-requests --dir ."
+    login.run("bash", "-ec", f"cd /run/root/slurm; tar -c . | ssh {other.name} '{diff}' | patch -p1")
+    done = install(joined)
+    assert done.returncode == 0, done.stdout + done.stderr
+    other.divvy.run("pool", "gpu0", "queue")
+    login.run("mv", "/run/root/slurm", "/run/root/old")
+    generate(joined)
+    done = install(joined)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert joined.alice.run("divvy", "run", "--gpu-mem=4G", "hostname").stdout == f"{other.name}\n"
 
 
 def advice(node):
