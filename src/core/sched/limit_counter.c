@@ -424,6 +424,15 @@ static bool newly_exceeded(const struct limit_counter *before, const struct limi
     return !check(before, t, false, x) && check(after, t, false, x);
 }
 
+static struct limit_counter without_victims(const struct sched *s, const struct limit_counter *m)
+{
+    struct limit_counter rest = *m;
+    for (const struct entry *v = s->runs; v && !m->spread && !m->headroom; v = v->right)
+        if (v->run->leaving && limit_counters_include(v->group, m))
+            limit_counter_subtract(&rest, v);
+    return rest;
+}
+
 struct limit_excess limit_counters_check_reserved(struct sched *s, const struct entry *e,
                                                   const struct placement *p,
                                                   const struct limit_counter *only)
@@ -443,12 +452,13 @@ struct limit_excess limit_counters_check_reserved(struct sched *s, const struct 
             bool is_checked = !only || m == only || is_preemptor;
             if (!is_checked || !limit_counters_include(list[i].entry->group, m))
                 continue;
-            struct limit_counter after = *m;
+            struct limit_counter before = is_preemptor ? without_victims(s, m) : *m, after = before;
             charge(&after, &own);
             after.spread_ppm += added_spread_ppm(m, &own);
             if (after.first_job == e->id)
                 after.first_ppm = 0;
-            if (newly_exceeded(m, &after, &least, &x) || newly_exceeded(m, &after, &placed, &x)) {
+            if (newly_exceeded(&before, &after, &least, &x) ||
+                newly_exceeded(&before, &after, &placed, &x)) {
                 x.counter = m;
                 x.reserved_for = list[i].entry->id;
                 return x;

@@ -114,7 +114,7 @@ struct limit_excess limit_counters_check_job(struct sched *s, const struct entry
 /*
  * Checks whether a start of `e` at `p` would put a job with an earlier reservation over a limit,
  * which would cost it the reservation. `only` names the one counter to check, or is NULL; for the
- * preemptor, all are checked.
+ * preemptor, all are checked, as they will be after its victims have left.
  */
 struct limit_excess limit_counters_check_reserved(struct sched *s, const struct entry *e,
                                                   const struct placement *p,

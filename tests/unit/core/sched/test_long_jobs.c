@@ -293,6 +293,29 @@ static void no_start_fills_a_limit_of_the_preemptor(void **state)
     assert_preemptor_follows_victim();
 }
 
+static void no_start_takes_the_room_that_a_victim_frees_under_a_limit(void **state)
+{
+    struct sched_policy policy = SCHED_POLICY_DEFAULT;
+    struct limits each_user = LIMITS_NONE;
+    (void)state;
+    each_user.compute_ppm = PPM;
+    begin_server(&policy);
+    sched_set_limits(queue, NULL, &each_user);
+    set_qos("spot", 0, NULL);
+    set_qos(QOS_DEFAULT, 1, "spot");
+    for (size_t i = 0; i < 2; i++)
+        (void)inventory_add(&inv, gpu_model_a100_80());
+    enqueue(STAYS, BOB, NULL, WEEK, ask_slices("3g.40gb", 1));
+    enqueue(VICTIM, BOB, "spot", WEEK, ask_slices("2g.20gb", 1));
+    cycle();
+    assert_starts(STAYS, VICTIM);
+    preempt_with(ask_slices("4g.40gb", 1));
+    enqueue(LATE, BOB, "spot", CLOCK_HOUR, ask_slices("1g.10gb", 1));
+    cycle();
+    assert_int_equal(start_count, 0);
+    assert_preemptor_follows_victim();
+}
+
 static void a_preemptor_keeps_its_reservation_while_the_victim_fills_a_limit(void **state)
 {
     struct sched_policy policy = SCHED_POLICY_DEFAULT;
@@ -450,6 +473,7 @@ int main(void)
         TEST(a_new_first_long_job_does_not_displace_the_preemptor),
         TEST(a_preemptor_does_not_take_the_spare_gpu_instead),
         TEST(no_start_fills_a_limit_of_the_preemptor),
+        TEST(no_start_takes_the_room_that_a_victim_frees_under_a_limit),
         TEST(a_preemptor_keeps_its_reservation_while_the_victim_fills_a_limit),
         TEST(a_preemptor_does_not_take_a_reserved_whole_gpu_instead),
         TEST(the_spare_gpu_does_not_return_before_the_preemptor_starts),
