@@ -1,6 +1,7 @@
 # Kueue's queues for two teams that share four GPUs of 80 GB; see docs/admin/kubernetes-teams.md.
 # Each team has the slices of one GPU and one whole GPU, and borrows what the other leaves idle.
-# Kueue must run with kueue-config.yaml.
+# Kueue must run with kueue-config.yaml. Apply this file with the commands on that page, which keep
+# the labels of existing namespaces.
 #
 # The quotas of each resource must add up to what the nodes offer. Kueue sends every new Job and
 # pod to the LocalQueue that is named `default`.
@@ -63,7 +64,7 @@ metadata: {name: default, namespace: team-b}
 spec: {clusterQueue: team-b}
 ---
 # Kueue lets a pod pass if it knows no queue `default`, as for a moment after its restart. This
-# policy refuses such a pod, which has neither a queue nor the label of an admitted Job's pods.
+# policy refuses such a pod if it asks for a device.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: divvy-queued-pods}
@@ -73,10 +74,17 @@ spec:
       matchLabels: {divvy/quota: kueue}
     resourceRules:
     - {apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods]}
+  matchConditions:
+  - name: asks-for-a-device
+    expression: >-
+      has(object.spec.resourceClaims) ||
+      (object.spec.containers + object.spec.?initContainers.orValue([]))
+        .exists(c, dyn(c).?resources.?limits.orValue({}).exists(name, name.contains('/')))
   validations:
+  # Either Kueue holds the pod back, or it has admitted the pod's Job.
   - expression: >-
-      ['kueue.x-k8s.io/queue-name', 'kueue.x-k8s.io/podset']
-        .exists(label, object.metadata.?labels[?label].orValue('') != '')
+      object.spec.?schedulingGates.orValue([]).exists(gate, gate.name == 'kueue.x-k8s.io/admission') ||
+      object.metadata.?labels[?'kueue.x-k8s.io/podset'].hasValue()
     message: Kueue has not queued this pod; the namespace needs a LocalQueue named default
     reason: Forbidden
 ---

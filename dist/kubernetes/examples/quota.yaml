@@ -1,4 +1,5 @@
 # A team's limit on GPUs and slices, without Kueue; see docs/admin/kubernetes-teams.md.
+# Apply this file with the command on that page, which keeps the labels of an existing namespace.
 apiVersion: v1
 kind: Namespace
 metadata: {name: team-a}
@@ -20,7 +21,9 @@ spec:
 # policy refuses every extended resource and device class that the quota does not list.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
-metadata: {name: divvy-unlisted-devices}
+metadata:
+  name: divvy-unlisted-devices
+  labels: {divvy/unlisted-devices: deny}
 spec:
   paramKind: {apiVersion: v1, kind: ResourceQuota}
   matchConstraints:
@@ -60,7 +63,9 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
-metadata: {name: divvy-unlisted-devices}
+metadata:
+  name: divvy-unlisted-devices
+  labels: {divvy/unlisted-devices: deny}
 spec:
   policyName: divvy-unlisted-devices
   validationActions: [Deny]

@@ -109,10 +109,9 @@ def start(cluster):
 
 
 def apply_queues(cluster):
-    cluster.wait(
-        lambda: cluster.kubectl("apply", "-f", EXAMPLES / "kueue-teams.yaml"), "Kueue accepts the queues", 60, 2
-    )
-    cluster.wait_for_namespaces(*TEAMS)
+    """Follows the page, except that Kueue is no Deployment here and already has its configuration."""
+    commands = "\n".join(line for line in guide_block("rollout restart").splitlines() if "kueue-system" not in line)
+    cluster.wait(lambda: cluster.shell(commands), "Kueue accepts the queues", 60, 2)
     wait_ready(cluster)
 
 

@@ -88,6 +88,10 @@ class Teams(Cluster):
             raise harness.Failed(answer["message"])
         return answer
 
+    def shell(self, commands):
+        """Runs commands of a guide in the source directory."""
+        return harness.run("bash", "-ec", commands, cwd=harness.SOURCE, env=self.env, timeout=PATIENCE).stdout
+
     def items(self, team, kind):
         return self.request("GET", PATHS[kind].format(team))["items"]
 
@@ -139,12 +143,18 @@ class Teams(Cluster):
 
         self.wait(is_empty, "the teams' workloads are gone", 30, 0.5)
 
-    def wait_for_namespaces(self, *teams):
+    def create_namespaces(self, *teams):
+        """With a label from `kubectl apply`, which a later `apply` of the same namespace would remove."""
         for team in teams:
+            namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": team, "labels": {"site": "own"}}}
+            self.kubectl("apply", "-f", self.write("namespace.json", json.dumps(namespace)))
             self.wait(
                 lambda: self.request("GET", f"/api/v1/namespaces/{team}/serviceaccounts/default"),
                 f"{team} may create pods",
             )
+
+    def keeps_its_label(self, team):
+        return "site" in self.request("GET", f"/api/v1/namespaces/{team}")["metadata"]["labels"]
 
     def apply_layout(self, layout):
         gpus = [{"gpu": f"gpu{i}", **one} for i, one in enumerate(layout)]

@@ -5,7 +5,8 @@ import os
 import pytest
 
 import kueue
-from cluster import NODE
+from cluster import IMAGE, NODE
+from k8s_site import guide_block
 from kueue import A, B, OVER_QUOTA
 from teams import FULL, GPU, HALF, PLUGIN, SMALL, container, pod_spec, profiles, teams_cluster
 
@@ -27,6 +28,7 @@ pytestmark = [
 @pytest.fixture(scope="module")
 def site():
     with teams_cluster(PLUGIN) as cluster, cluster.serving(PLUGIN, WHOLE + [{"mode": "slices", "slices": SEVEN}] * 2):
+        cluster.create_namespaces(*kueue.TEAMS)
         kueue.start(cluster)
         yield cluster
 
@@ -61,16 +63,18 @@ def running_pods(cluster, team):
 def test_applying_the_queues_stops_nothing_and_queues_the_next_pods(site):
     """It comes first, because the cluster must not have the queues yet."""
     for team in kueue.TEAMS:
-        site.kubectl("create", "namespace", team)
-        site.wait_for_namespaces(team)
         submit(site, team, {"training": SMALL})
         site.add(team, "Deployment", "server", pod_spec(SMALL))
         site.add(team, "Pod", "notebook", pod_spec(SMALL))
         site.wait_running(team, "training", "server", "notebook")
     before = {team: running_pods(site, team) for team in kueue.TEAMS}
     try:
+        site.shell(guide_block("older-pods"))
         kueue.apply_queues(site)
         for team in kueue.TEAMS:
+            assert site.keeps_its_label(team)
+            site.wait(lambda: not site.refusal(team, "Pod", pod_spec(SMALL, 4)), "the rest of the quota can be used")
+            assert "exceeded quota" in site.refusal(team, "Pod", pod_spec(SMALL, 5))
             site.kubectl("-n", team, "annotate", "job", "training", "note=Kueue looks at a Job that changes")
             submit(site, team, {"new": GPU})
             site.wait_running(team, "training", "server", "notebook", "new")
@@ -81,6 +85,7 @@ def test_applying_the_queues_stops_nothing_and_queues_the_next_pods(site):
         site.kubectl("-n", A, "set", "env", "deployment/server", "VERSION=2")
         site.wait(lambda: len(site.items(A, "Workload")) == 3, "the next pods of older work go through the queue")
     finally:
+        site.kubectl("delete", "quota", "--all", "--all-namespaces")
         kueue.reset(site)
 
 
@@ -110,9 +115,15 @@ def test_a_team_gets_no_more_than_its_quota_under_any_name(cluster, team):
     assert sorted(placed) == sorted(own)
 
 
-def test_a_namespace_without_its_queue_gets_no_pods(cluster):
+def test_a_namespace_without_its_queue_gets_only_pods_without_devices(cluster):
     cluster.kubectl("-n", A, "delete", "localqueue", "default")
     cluster.wait(lambda: "needs a LocalQueue" in cluster.refusal(A, "Pod", pod_spec(GPU)), "pods are refused")
+    assert "needs a LocalQueue" in cluster.refusal(
+        A, "Pod", pod_spec(None, initContainers=[container(GPU, name="init")])
+    )
+    assert not cluster.refusal(A, "Pod", pod_spec(None))
+    assert not cluster.refusal(A, "Pod", pod_spec(None, containers=[{"name": "main", "image": IMAGE}]))
+    assert not cluster.refusal("default", "Pod", pod_spec(GPU))
     submit(cluster, A, {"early": GPU})
     kueue.apply_queues(cluster)
     cluster.wait_running(A, "early")

@@ -19,6 +19,7 @@ pytestmark = [
 @pytest.fixture(scope="module")
 def site():
     with teams_cluster(DRIVER) as cluster, cluster.serving(DRIVER, kueue.page_block("gpu: gpu3")["gpus"]):
+        cluster.create_namespaces(*kueue.TEAMS)
         kueue.start(cluster)
         yield cluster
 

@@ -6,9 +6,9 @@ import os
 import pytest
 
 from cluster import has_claims
+from k8s_site import guide_block
 from teams import (
     DRIVER,
-    EXAMPLES,
     FULL,
     GPU,
     HALF,
@@ -42,8 +42,9 @@ def site(request):
     if request.param == DRIVER and not has_claims():
         pytest.skip("DRA needs Kubernetes 1.34")
     with teams_cluster(request.param) as cluster, cluster.serving(request.param, LAYOUT):
-        cluster.kubectl("apply", "-f", EXAMPLES / "quota.yaml")
-        cluster.wait_for_namespaces(TEAM)
+        cluster.create_namespaces(TEAM)
+        cluster.shell(guide_block("examples/quota.yaml"))
+        assert cluster.keeps_its_label(TEAM)
         cluster.wait(lambda: "does not list" in cluster.refusal(TEAM, "Pod", pod_spec(FULL)), "the policy is in force")
         yield cluster
 
