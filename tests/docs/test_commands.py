@@ -72,7 +72,6 @@ LINES = {
     "sudo meson install": "changes the machine; the packages are made with it",
     "sudo divvy lease gpu1 --for anna": "needs that user; tests/e2e/sharing/test_leases.py has others",
     "sudo divvy lease end": "the same",
-    "sudo divvy book --gpus 2 --from 'Mon 09:00' --time 5d --for alice": "needs that user; tests/e2e books for others",
     "kubectl": "needs a cluster; tests/long/kubernetes has one",
     "helm": "the same",
     "POD=$(kubectl": "the same",
