@@ -105,6 +105,26 @@ static void set_classes(struct world *w)
     qos_done(&spare);
 }
 
+static void a_listed_qos_that_is_not_preemptible_keeps_its_gpu(void **state)
+{
+    (void)state;
+    struct sched_policy p = SCHED_POLICY_DEFAULT;
+    struct sched_preemption pre;
+    struct qos spare;
+    struct world w;
+    world_init(&w, 1, ACCOUNT_POLICY_FIFO, &p);
+    set_classes(&w);
+    qos_init(&spare, "spare");
+    spare.preempt = PREEMPT_NEVER;
+    sched_set_qos(w.queue, &spare);
+    qos_done(&spare);
+    submit(&w, 1, "a", "spare", ask_gpus(1));
+    assert_int_equal(cycle(&w), 1);
+    submit(&w, 2, "b", "urgent", ask_gpus(1));
+    assert_false(preempt(&w, &pre));
+    world_done(&w);
+}
+
 static void a_class_pushes_out_the_youngest_of_those_it_may(void **state)
 {
     (void)state;
@@ -514,6 +534,7 @@ static void a_limit_that_nobody_frees_lets_nobody_be_stopped(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_listed_qos_that_is_not_preemptible_keeps_its_gpu),
         cmocka_unit_test(a_class_pushes_out_the_youngest_of_those_it_may),
         cmocka_unit_test(a_job_that_needs_two_models_preempts_on_both),
         cmocka_unit_test(those_go_whose_gpus_are_of_one_kind),
