@@ -4,11 +4,13 @@ import shutil
 
 import pytest
 
+import harness
 from git_projects import git, repository, write
 from harness import until
 from snapshot_projects import finish, project, remove, snapshots  # noqa: F401
 
 pytestmark = pytest.mark.skipif(not shutil.which("git"), reason="git is not here")
+NOBODY = 65534
 
 
 @pytest.mark.smoke
@@ -33,6 +35,16 @@ def test_a_sweep_runs_the_submitted_files_and_its_results_reach_the_project(divv
     assert sorted((project / "scores.csv").read_text().split()) == ["1", "2", "3"]
     assert (project / f"divvy-{job}_0.out").exists()
     assert (project / "base.yaml").read_text() == "edited\n"
+
+
+@pytest.mark.root
+def test_a_job_and_its_results_leave_only_files_of_its_owner(divvy, project):
+    write(project, {"data/train.csv": "sample\n"})
+    harness.run("chown", "-R", f"{NOBODY}:{NOBODY}", project.parent)
+    finish(divvy, divvy.submit("--snapshot", "--hold", "--", "cp", "data/train.csv", "result", cwd=project,
+                               user=NOBODY, env={"HOME": str(project)}))
+    assert (project / "result").read_text() == "sample\n"
+    assert {path.lstat().st_uid for path in project.rglob("*")} == {NOBODY}
 
 
 def test_refusals_queue_and_copy_nothing(divvy, box, project):
