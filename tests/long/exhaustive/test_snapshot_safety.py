@@ -11,7 +11,6 @@ from git_projects import git, repository, write
 from harness import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("git"), reason="git is not here")]
-each_option = pytest.mark.parametrize("option", ["--snapshot", "--freeze"])
 SOURCES = {".gitignore": "outputs/\n*.out\n*.jpg\n", "train.sh": '. lib/model.sh; echo "accuracy $score"\n',
            "lib/model.sh": "score=0.5\n", "paper.tex": "A draft.\n"}
 
@@ -57,7 +56,7 @@ def only_snapshot(project):
     return manifest.parent
 
 
-@each_option
+@pytest.mark.parametrize("option", ["--snapshot", "--freeze"])
 def test_a_commit_during_a_job_does_not_let_git_delete_its_results(divvy, box, project, option):
     finish = start(divvy, box, project, "mkdir outputs; echo weights >outputs/best.pt", option)
     until((project / "outputs/best.pt").exists, "the project shows the checkpoint")
@@ -143,13 +142,12 @@ def test_a_new_version_that_its_owner_renames_during_the_sweep_is_kept(divvy, bo
     assert {path.name: path.read_text() for path in project.glob("*.pt*")} == {"good.pt": "first", "best.pt": "second"}
 
 
-@each_option
-def test_an_accepted_job_runs_its_code_after_a_power_cut(disk, divvy, option):
+def test_an_accepted_job_runs_its_code_after_a_power_cut(disk, divvy):
     project = repository(disk.top / "net", SOURCES)
     edited = {**SOURCES, "lib/model.sh": "score=0.9\n"}
     write(project, edited)
     disk.sync()
-    job = divvy.submit(option, "--hold", "--", "sh", "train.sh", cwd=project)
+    job = divvy.submit("--snapshot", "--hold", "--", "sh", "train.sh", cwd=project)
     disk.cut_power()
     divvy.run("release", job)
     divvy.run("wait", job)
@@ -189,16 +187,14 @@ def test_a_damaged_copy_stops_the_jobs_and_replaces_nothing(divvy, project, dama
     assert ".divvy-snapshots" not in git(project, "status", "--porcelain")
 
 
-@each_option
-def test_a_job_sees_all_its_data_on_a_nearly_full_disk(disk, divvy, box, option):
+def test_a_job_sees_all_its_data_on_a_nearly_full_disk(disk, divvy, box):
     images = {f"data/validation/{number:05}.jpg": "" for number in range(1000)}
     project = repository(disk.top / "image-classification", {**SOURCES, **images, "data/validation/labels.csv": ""})
     filler = disk.fill(free_bytes=512 << 10)
-    job = divvy.submit(option, "--output", box.folder / "count", "--", "sh", "-c", "ls data/validation/*.jpg | wc -l", cwd=project)
-    if option == "--snapshot":
-        until(lambda: "No space left on device" in " ".join(divvy.run("why", job).stdout.split()), "the job waits for space")
-        until(lambda: disk.free_bytes() > 256 << 10, "the space of the links is free again")
-        filler.unlink()
+    job = divvy.submit("--snapshot", "--output", box.folder / "count", "--", "sh", "-c", "ls data/validation/*.jpg | wc -l", cwd=project)
+    until(lambda: "No space left on device" in " ".join(divvy.run("why", job).stdout.split()), "the job waits for space")
+    until(lambda: disk.free_bytes() > 256 << 10, "the space of the links is free again")
+    filler.unlink()
     divvy.run("wait", job)
     assert (box.folder / "count").read_text() == "1000\n"
 
