@@ -12,6 +12,8 @@
  *
  * The driver keeps nothing on disk: the API server has the claims, and divvyd the leases and GPUs.
  * The kubelet discovers it by a socket in `plugins_registry`.
+ * It refuses to start while Divvy's device plugin serves the kubelet, so after a switch to DRA its
+ * pod restarts until that plugin has stopped.
  */
 #ifndef DIVVY_KUBERNETES_DRA_DRIVER_H
 #define DIVVY_KUBERNETES_DRA_DRIVER_H

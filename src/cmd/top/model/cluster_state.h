@@ -3,6 +3,7 @@
  *
  * The GPUs of all nodes become one inventory, in which each has the member `node`. Separate servers
  * number their jobs independently, so their GPUs and jobs also get `server`, which items compare.
+ * A Slurm job on a plain GPU is listed, but is not drawn on that GPU.
  */
 #ifndef DIVVY_CMD_TOP_MODEL_CLUSTER_STATE_H
 #define DIVVY_CMD_TOP_MODEL_CLUSTER_STATE_H
