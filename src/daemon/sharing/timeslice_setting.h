@@ -3,7 +3,7 @@
  *
  * NVML has no public call for it, so nvidia-smi sets it and then reads it back, in the background.
  * The driver forgets the value when it is reloaded, so it is set again after a reload, after a GPU
- * was reset or unavailable, and every ten minutes.
+ * was reset or unavailable, and every ten minutes. nvidia-smi fails while another GPU is lost.
  *
  * RUN/timeslice/UUID exists while the value may be Divvy's. Only then is it reset to the default,
  * so a value that an administrator set with nvidia-smi is left alone. Both vanish at a reboot.
