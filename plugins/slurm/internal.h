@@ -3,6 +3,8 @@
  *
  * Include it before any system header. Only Slurm's hooks and divvy_reset_option are exported, so
  * that no name here can collide with one in slurmstepd or srun.
+ *
+ * A step with a GPU share stays in Slurm's cgroup, and gets the CUDA shim through LD_LIBRARY_PATH.
  */
 #ifndef DIVVY_SLURM_INTERNAL_H
 #define DIVVY_SLURM_INTERNAL_H

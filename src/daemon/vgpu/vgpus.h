@@ -10,6 +10,9 @@
  * retried with backoff. vGPUs that other programs create are shown, but not restored.
  *
  * While a VM runs on a vGPU, it holds the GPU through a lease, and its time counts as usage.
+ *
+ * Applying a file also forgets the missing vGPUs of its GPUs, such as those that another program
+ * has replaced, so divvyd stops trying to restore them.
  */
 #ifndef DIVVY_DAEMON_VGPU_VGPUS_H
 #define DIVVY_DAEMON_VGPU_VGPUS_H

@@ -1,4 +1,8 @@
-/* slurm_sync.h - state shared by the files of `divvy slurm sync`. */
+/*
+ * slurm_sync.h - state shared by the files of `divvy slurm sync`.
+ *
+ * About every 5 seconds, it checks that Slurm still loads the plugin.
+ */
 #ifndef DIVVY_CMD_DIVVY_ADMIN_SLURM_SYNC_H
 #define DIVVY_CMD_DIVVY_ADMIN_SLURM_SYNC_H
 
