@@ -4,6 +4,9 @@
  * With cgroups, each task has its own, with limits and a device filter. Without them, the tree is
  * the set of this process's descendants, so it must be a subreaper. struct jobdir_started records
  * which features are unavailable, and why.
+ *
+ * The empty cgroups are normally removed only after `exit` is written, so that the next job does
+ * not wait for that. If the supervisor is killed first, divvyd removes them.
  */
 #ifndef DIVVY_SUPERVISE_PROCESS_TREE_H
 #define DIVVY_SUPERVISE_PROCESS_TREE_H

@@ -9,7 +9,8 @@
  * Where that is not possible, the proxies come first in LD_LIBRARY_PATH instead. That is the case
  * without CAP_SYS_ADMIN, and if an automounter's mounts would not reach the namespace.
  *
- * Containers get bind mounts from their runtime instead (container_mounts in container.h).
+ * Containers get bind mounts from their runtime instead (container/podman_apptainer.h).
+ * There, the proxies replace the spec's `binds` of libcuda and NVML.
  */
 #ifndef DIVVY_SUPERVISE_SHIM_INJECTION_H
 #define DIVVY_SUPERVISE_SHIM_INJECTION_H

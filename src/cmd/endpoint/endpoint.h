@@ -5,6 +5,20 @@
  * is none. It knows divvyd only through the files of host/servicedir/endpoint_files.h, so it keeps
  * serving while divvyd is down, and through every update of the service. It has one thread, which
  * the sleep handshake relies on.
+ *
+ * A client that closes its sending side is sent the first byte of the response; a reset then shows
+ * that it has left. An upgrade to HTTP/2 is ignored, and other upgrades are relayed both ways. A
+ * replica that closes without a response causes 502.
+ *
+ * For 10 s after the server has rejected the last request with 401 or 403, a new one counts only
+ * after 1 s at a replica or 5 s on hold, so that rejected requests cannot prevent sleep.
+ *
+ * With a low open-file limit, it accepts fewer connections. At the limit, it closes one that has
+ * been silent for a second without a complete request head. If the loop hangs, its heartbeat ages,
+ * and divvyd shows the service as down.
+ *
+ * On SIGTERM, it refuses held requests, and has the longer of `drain` and `kill_wait` to complete
+ * open ones. A successor waits up to 5 s for the lock that it releases with the port.
  */
 #ifndef DIVVY_CMD_ENDPOINT_ENDPOINT_H
 #define DIVVY_CMD_ENDPOINT_ENDPOINT_H

@@ -4,6 +4,9 @@
  * Connections that wait to be accepted count. Those whose client has left do not, so a hung server
  * is not kept busy by abandoned checks; /proc/net/unix cannot tell them apart. The kernel does not
  * list the accepted connections of a client in another network namespace.
+ *
+ * A connection counts as completed only if one count saw it and the server has closed it by the
+ * next, so brief monitoring requests rarely hide a hang.
  */
 #ifndef DIVVY_CMD_REPLICA_OPEN_CONNECTIONS_H
 #define DIVVY_CMD_REPLICA_OPEN_CONNECTIONS_H

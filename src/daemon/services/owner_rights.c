@@ -8,6 +8,8 @@
  * getgrouplist hides failures, so a group counts as left only if the directory also answers for
  * that group. Unless divvy.yaml names the group, the directory must also have listed the owner in
  * it before. It stays in the stored identity, and so returns if the directory lists it again.
+ *
+ * When a group is lost, the service's queued jobs are cancelled.
  */
 #include "daemon/services/internal.h"
 

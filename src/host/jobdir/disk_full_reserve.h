@@ -5,6 +5,8 @@
  * directory and overwrites it. That needs no new block or inode, and frees none that a process
  * which keeps filling the disk could take first. Each kind has its own files, so signals cannot
  * use up those that are needed to stop a job.
+ *
+ * `limit` and `note` reuse their last version instead, which is missing meanwhile.
  */
 #ifndef DIVVY_HOST_JOBDIR_DISK_FULL_RESERVE_H
 #define DIVVY_HOST_JOBDIR_DISK_FULL_RESERVE_H

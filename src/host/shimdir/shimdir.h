@@ -11,6 +11,9 @@
  *
  * Holder names and UUIDs consist of letters, digits, '.', '-' and '_', and do not begin with a dot;
  * others give -EINVAL. A holder or GPU that has no directory gives -ENOENT. No function blocks.
+ *
+ * A ledger has mode 0600, except those of pods and rootless containers, which have 0666. The latter
+ * are in .user.UID/, which an ACL opens only to the job's owner. Without ACLs, they keep 0600.
  */
 #ifndef DIVVY_HOST_SHIMDIR_SHIMDIR_H
 #define DIVVY_HOST_SHIMDIR_SHIMDIR_H

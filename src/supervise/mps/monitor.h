@@ -14,6 +14,10 @@
  * of its own queries.
  *
  * Under systemd, a crash of its supervisor appears only in the journal, not in `divvy doctor`.
+ *
+ * A start fails if the server is not active within 30 seconds, or a setting does not read back.
+ * Driver 535 has no get_server_status, so a server is active there once it reports its thread
+ * percentage.
  */
 #ifndef DIVVY_SUPERVISE_MPS_MONITOR_H
 #define DIVVY_SUPERVISE_MPS_MONITOR_H

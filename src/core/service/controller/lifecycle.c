@@ -16,6 +16,9 @@
  * The back-off doubles (controller.h), but the first failure of a replica that was ready has none.
  * A drain ends when no request is open, or its time is over. If nobody needs the replica's place,
  * that time is an hour for a move, and also for an update unless the owner has stated one.
+ *
+ * A replica becomes ready when two readiness checks in a row pass. From its second failure in a row
+ * it prefers another GPU, and from the fifth it queues in the lowest tier.
  */
 #include "core/service/controller/internal.h"
 
