@@ -8,6 +8,8 @@
  * `divvy wait` reports changes that can affect the result, such as those to frozen files, to files
  * that the job read, and to the commit. Only `divvy show` and `divvy why` report changes to other
  * files.
+ *
+ * A job that can wait does so while the freeze library is missing.
  */
 #ifndef DIVVY_SUPERVISE_SNAPSHOT_FROZEN_JOB_H
 #define DIVVY_SUPERVISE_SNAPSHOT_FROZEN_JOB_H

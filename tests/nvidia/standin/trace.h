@@ -10,6 +10,8 @@
  *
  * KIND is alloc, free, control or ioctl for a request, open for a device node, and write for a file
  * in sysfs. GPU is "gpu0" or "-". STATUS is an NV_STATUS or an errno, in hexadecimal; 0 is success.
+ *
+ * With a delay, a query holds its instance longer, so removing the instance fails more often.
  */
 #ifndef STANDIN_TRACE_H
 #define STANDIN_TRACE_H
