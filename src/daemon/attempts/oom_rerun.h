@@ -7,6 +7,8 @@
  * The job's recorded request stays; job_effective_request gives the scheduler a whole GPU instead.
  * The state is stored as that of auto_sizing.h is: auto_rerun is set, and gpu_estimate.peak_mib is
  * the least size of that GPU.
+ *
+ * Unlike the rerun of --gpu-mem auto, this one waits its turn among its owner's jobs.
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_OOM_RERUN_H
 #define DIVVY_DAEMON_ATTEMPTS_OOM_RERUN_H

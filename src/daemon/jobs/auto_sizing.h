@@ -6,7 +6,7 @@
  * if an estimate, a job or the GPUs have changed.
  *
  * Without cgroups, a job has no default RAM. There the measured RAM is stored in the same way, as
- * needs_mem_bytes. It is counted, but it is no limit.
+ * needs_mem_bytes. It includes a margin of 10%. It is counted, but it is no limit.
  *
  * A task counts as measured when it completes on a whole GPU. A sibling on another whole GPU then
  * counts too, if it has reached the same peak and has run three quarters as long. A task that
