@@ -1,5 +1,9 @@
 /*
  * task_child.h - the child's side of task_spawn.h: the setup between fork and exec.
+ *
+ * Without `setuid`, the bounding set loses SYS_ADMIN, MKNOD, SYS_MODULE, SYS_RAWIO, BPF, PERFMON,
+ * SYS_PTRACE and SYS_BOOT. SYS_ADMIN would grant every MIG capability, and stays only for a
+ * rootless container runtime, whose newuidmap needs it.
  */
 #ifndef DIVVY_SUPERVISE_TASK_CHILD_H
 #define DIVVY_SUPERVISE_TASK_CHILD_H

@@ -7,6 +7,10 @@
  * A user's shares spread in this way only over as many GPUs as each of their limits allows.
  *
  * An MPS job is the exception: it joins its owner's other MPS jobs wherever their GPU has room.
+ *
+ * A GPU is busy for 30 seconds after it reaches 50% utilization or starts an array task, and for 5
+ * seconds after it starts another batch job. After it starts a share that counts against
+ * SHARE_BATCH_MAX, or a batch job of a personal queue, it is busy for 5 minutes.
  */
 #ifndef DIVVY_CORE_SCHED_LOAD_BALANCE_H
 #define DIVVY_CORE_SCHED_LOAD_BALANCE_H

@@ -7,6 +7,8 @@
  * such as .gitkeep. The repository is only read.
  *
  * --freeze copies only some of these files (freeze/selection.h), and watches the others for changes.
+ *
+ * A nested repository that is no submodule is not copied.
  */
 #ifndef DIVVY_HOST_SNAPSHOT_PROJECT_FILES_H
 #define DIVVY_HOST_SNAPSHOT_PROJECT_FILES_H

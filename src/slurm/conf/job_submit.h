@@ -10,6 +10,8 @@
  * --mem-per-gpu and --cpus-per-gpu count for each slice, and a default counts for the fraction of a
  * GPU that the slices take. If a waiting job has the default CPUs, they grow with its request,
  * because Slurm does not tell a default from a number that the user chose.
+ *
+ * If a waiting job has the default number of CPUs, that number grows with a changed request.
  */
 #ifndef DIVVY_SLURM_CONF_JOB_SUBMIT_H
 #define DIVVY_SLURM_CONF_JOB_SUBMIT_H

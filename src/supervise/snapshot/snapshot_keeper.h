@@ -8,6 +8,9 @@
  *
  * It refreshes the links at least every 30 seconds. Within that time, a new result appears in the
  * project, and a file follows its link if that was moved.
+ *
+ * If it cannot make the links, as on a full disk, a job that may wait is tried again later. A
+ * damaged snapshot fails the job.
  */
 #ifndef DIVVY_SUPERVISE_SNAPSHOT_SNAPSHOT_KEEPER_H
 #define DIVVY_SUPERVISE_SNAPSHOT_SNAPSHOT_KEEPER_H

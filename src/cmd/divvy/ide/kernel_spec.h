@@ -4,6 +4,8 @@
  * Each is a file kernels/NAME/kernel.json in Jupyter's data directory. The key metadata.divvy marks
  * it as Divvy's; these functions never change or remove another kernel.
  * https://jupyter-client.readthedocs.io/en/stable/kernels.html#kernel-specs
+ *
+ * The file has mode 0600, because it contains the values of --env.
  */
 #ifndef DIVVY_CMD_DIVVY_IDE_KERNEL_SPEC_H
 #define DIVVY_CMD_DIVVY_IDE_KERNEL_SPEC_H

@@ -15,6 +15,8 @@
  *         sched_ram_reserve(s, id, bytes, now.boot_us);
  *
  * Sizes are for all tasks together. The job must be running in the sense of sched_start (asserted).
+ *
+ * A reservation grows to the use plus 10%, rounded up to a GiB, or at least to the use.
  */
 #ifndef DIVVY_CORE_SCHED_NODE_RAM_GROWTH_H
 #define DIVVY_CORE_SCHED_NODE_RAM_GROWTH_H

@@ -5,6 +5,9 @@
  * that would get the same allocation, however it requests it. That job may have a longer time limit
  * if it then delays no other reservation or time window. A job that is
  * ahead only by shortest_first does not take it, nor another user's that was put first of all.
+ *
+ * A holder that requests more CPUs or RAM than both that job and the default of those GPUs keeps
+ * its reservation, because it could otherwise starve.
  */
 #ifndef DIVVY_CORE_SCHED_RESERVATIONS_SUCCESSOR_H
 #define DIVVY_CORE_SCHED_RESERVATIONS_SUCCESSOR_H

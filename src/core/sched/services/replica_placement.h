@@ -26,6 +26,10 @@
  * 5. a GPU that only serves slices; one without planned maintenance.
  * core/plan decides between equal GPUs. For a successor with hints.spreads_out, 2 and 3 are
  * conditions: it starts only where it has fewer siblings than its predecessor.
+ *
+ * A replica that leaves the excess GPU has an hour for its open requests, or `drain` if that is
+ * longer. If a replica that moves to spread out fails, the old one stays, and the next try is an
+ * hour later.
  */
 #ifndef DIVVY_CORE_SCHED_SERVICES_REPLICA_PLACEMENT_H
 #define DIVVY_CORE_SCHED_SERVICES_REPLICA_PLACEMENT_H
