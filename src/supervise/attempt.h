@@ -6,6 +6,8 @@
  * task or a lost client; see stops.h), or exit by themselves; processes that outlive them get
  * SIGTERM and a grace period too; remaining processes are killed; `exit` is written. Any stage
  * except the last may be skipped, and none is entered twice.
+ *
+ * Processes that outlive the tasks first have a second to exit by themselves, as `tee` does.
  */
 #ifndef DIVVY_SUPERVISE_ATTEMPT_H
 #define DIVVY_SUPERVISE_ATTEMPT_H

@@ -19,6 +19,9 @@
  * jobs with a GPU waiting if the output can be created, since another job may be the one that frees
  * space. A job with --wait, or from `divvy run`, waits only for a PAM session or for a slice that
  * replaces a vanished one. With --wait, it also waits for a file system that does not respond.
+ *
+ * When one of a user's delayed jobs starts, the failures of the others are forgotten, and they are
+ * tried at once.
  */
 #ifndef DIVVY_DAEMON_JOBS_START_RETRIES_H
 #define DIVVY_DAEMON_JOBS_START_RETRIES_H

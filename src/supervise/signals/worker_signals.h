@@ -18,6 +18,9 @@
  *
  *     worker_guard_signal(&g, &tree, &(struct worker_signal){ SIGTERM, … }, now_us);
  *     if (g.poll_us && now_us >= g.poll_us) worker_guard_poll(&g, now_us);
+ *
+ * A launcher without a handler is spared a preemption signal that a program below it handles. The
+ * job's script is not, so that it does not go on to its next command.
  */
 #ifndef DIVVY_SUPERVISE_SIGNALS_WORKER_SIGNALS_H
 #define DIVVY_SUPERVISE_SIGNALS_WORKER_SIGNALS_H

@@ -20,6 +20,9 @@
  * Only the next few occurrences of a weekly booking have a window of their own. One more window
  * covers all later ones and the time between them, so that no reservation is made that a later
  * occurrence would have to delay.
+ *
+ * A booking that is near and still unused moves to other GPUs, where possible, rather than stop a
+ * job in overtime.
  */
 #ifndef DIVVY_CORE_SCHED_BOOKINGS_SCHED_BOOKINGS_H
 #define DIVVY_CORE_SCHED_BOOKINGS_SCHED_BOOKINGS_H

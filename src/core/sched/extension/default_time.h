@@ -10,6 +10,8 @@
  *
  *     struct job_time_default d = { true, CLOCK_DAY, sched_max_time_us(s, &job, 7 * CLOCK_DAY) };
  *     job_time_on_default(&job, &d, now.wall_us);
+ *
+ * A benchmark has only one length: without a time limit of its own, it ends after default_time.
  */
 #ifndef DIVVY_CORE_SCHED_EXTENSION_DEFAULT_TIME_H
 #define DIVVY_CORE_SCHED_EXTENSION_DEFAULT_TIME_H
