@@ -9,6 +9,7 @@
  *   the replica's directory, at the same path
  *
  * Secrets arrive on stdin, so that the runtime neither stores nor shows them.
+ * The job's output is the replica's log, so `divvy service logs` also prints the runtime's errors.
  *
  *     AUTO(container_replica) struct container_replica r = CONTAINER_REPLICA_INIT;
  *     container_replica_adapt(spec, "podman", &r, e);
