@@ -5,7 +5,8 @@
  *
  * Only connecting to a replica is retried: a request that a replica may have seen is never sent
  * again. Each direction buffers about 64 KiB and then stops reading. Only a chat request is
- * read further before it has a replica, until its conversation is known (conversation.h).
+ * read further before it has a replica, until its conversation is known (conversation.h). While
+ * open requests hold 256 MiB for that, it is routed with what has arrived.
  *
  * Requests that run the model take turns: they are also held while the replicas are full
  * (capacity.h), and the user with the fewest open requests goes next. That wait replaces one in the

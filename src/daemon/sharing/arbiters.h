@@ -5,6 +5,8 @@
  * known only by its lock (host/shimdir/gpu_time_grants.h), so a new divvyd adopts it without
  * further steps. One that has died is started again. One whose heartbeat has stopped is killed
  * first.
+ *
+ * An arbiter that hangs is replaced after 3 seconds.
  */
 #ifndef DIVVY_DAEMON_SHARING_ARBITERS_H
 #define DIVVY_DAEMON_SHARING_ARBITERS_H

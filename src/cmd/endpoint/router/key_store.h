@@ -2,7 +2,8 @@
  * key_store.h - the keys of one key file, as the file is now.
  *
  * key_reader.h reads it after each change on this host, and every second for other changes. While
- * its file system does not respond, the last keys apply for 30 seconds.
+ * its file system does not respond, the last keys apply for 30 seconds. After a change, the event
+ * loop waits for the reader once, for at most 2 seconds.
  *
  * It fails closed. An unreadable file admits nobody, and an invalid line only loses its own key. A
  * file that changed within the last second may be half-written: a new key that ends it without a
