@@ -11,7 +11,8 @@
  * The first rule that applies decides:
  *   1. Too few jobs or days: unknown.
  *   2. Memory was measured for less than 60 % of the GPU hours: unknown.
- *   3. The replayed waits are far from the recorded ones: unknown.
+ *   3. The replayed waits are far from the recorded ones: unknown. This is not checked if divvyd's
+ *      own jobs are replayed with --node or --policy, because the waits are then meant to differ.
  *   4. 95 % of the jobs start within 5 minutes: leave. Unmanaged processes never wait visibly, so for
  *      them a GPU must also have been free 95 % of the time.
  *   5. More than 40 % of the GPU hours may be mere preallocation: unknown.

@@ -7,6 +7,9 @@
  *
  * Unmanaged processes show no waits, so the replay lets each user's processes on a GPU queue for a
  * GPU of their own.
+ *
+ * Without --layout, the GPUs of --node are whole, except that those with MIG are in mode `auto` if
+ * jobs request slices or sizes, and the others are shared if jobs request sizes.
  */
 #ifndef DIVVY_CMD_DIVVY_ADVISE_ADVISE_H
 #define DIVVY_CMD_DIVVY_ADVISE_ADVISE_H
