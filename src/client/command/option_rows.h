@@ -12,6 +12,8 @@
  *     };
  *     struct option_syntax syntax = { rows, .args = "[GPU]", .max_args = 1, .doc = doc };
  *     const char *gpu = option_rows_parse(s, &syntax, argc, argv).values[0];
+ *
+ * Aliases keep old names working: doctor, layout and profiles accept --board for --gpu-model.
  */
 #ifndef DIVVY_CLIENT_COMMAND_OPTION_ROWS_H
 #define DIVVY_CLIENT_COMMAND_OPTION_ROWS_H

@@ -54,6 +54,8 @@ int attach_relay(int sock, bool pty, struct job_exit *ret, struct err *e);
  * `resume`, this client replaces any other and first gets the job's recent output, and every SIGHUP
  * or SIGTERM counts as a hangup. Otherwise, a SIGHUP from another process reaches the job only if
  * the terminal is still open two seconds later.
+ *
+ * A resumed window loses one row for a moment, so that a full-screen program redraws.
  */
 int attach_relay_detachable(int sock, bool resume, struct job_exit *ret, struct err *e);
 

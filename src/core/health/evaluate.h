@@ -10,6 +10,8 @@
  *     health_evaluate(&s, &gpu, slices);
  *     if (health_cleared_by(&gpu) == CLEARED_BY_RESET)
  *         …
+ *
+ * A pending row remapping or page retirement makes the GPU degraded.
  */
 #ifndef DIVVY_CORE_HEALTH_EVALUATE_H
 #define DIVVY_CORE_HEALTH_EVALUATE_H

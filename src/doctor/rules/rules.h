@@ -1,5 +1,8 @@
 /*
  * rules.h - the rule lists of doctor.h, and helpers for the rules. Each list ends with a NULL id.
+ *
+ * The vGPU rules need `--vgpu` only on a host without a vGPU manager or a GPU in pool vgpu. They
+ * also check the licenses of running VMs, and inside a VM, its own.
  */
 #ifndef DIVVY_DOCTOR_RULES_RULES_H
 #define DIVVY_DOCTOR_RULES_RULES_H

@@ -39,6 +39,7 @@ bool backup_is_candidate(const json_t *copy);
  * Writes a checked copy of the database in `dir`, whether or not divvyd runs. `target` is a new
  * file, an existing directory, or NULL for DIR/backup. The copy has mode 0600, and gets its name
  * only when it is complete and on disk. The caller frees its path.
+ * If another user can write to the target directory, the copy is first checked in DIR/backup.
  *
  * -EEXIST: the name is taken, also by a symbolic link. -ENOSPC. -EILSEQ: the database is damaged.
  */
