@@ -1,5 +1,8 @@
 /*
  * queue_view.h - the job table of `divvy queue` and the details of `divvy show`. No I/O.
+ *
+ * A terminal lists running jobs by ID. In a pipe or JSON, `--sort start` orders them by the end of
+ * their time limit.
  */
 #ifndef DIVVY_CLIENT_RENDER_QUEUE_VIEW_H
 #define DIVVY_CLIENT_RENDER_QUEUE_VIEW_H

@@ -11,6 +11,9 @@
  *
  * The size is that of right_size.h. Every advised time limit allows for its slowdown, and for that on
  * the smallest fit of a job that happened to get more.
+ *
+ * An unknown load counts as 100%. After a job runs out of memory or time, no less of that is
+ * suggested until RECENT_JOBS more have completed.
  */
 #ifndef DIVVY_CORE_EFFICIENCY_REQUEST_ADVICE_H
 #define DIVVY_CORE_EFFICIENCY_REQUEST_ADVICE_H

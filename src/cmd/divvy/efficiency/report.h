@@ -1,5 +1,7 @@
 /*
  * report.h - the parts of `divvy report`. Internal to this directory.
+ *
+ * By default, --compare takes the month before a month, and otherwise as many days just before.
  */
 #ifndef DIVVY_CMD_DIVVY_EFFICIENCY_REPORT_H
 #define DIVVY_CMD_DIVVY_EFFICIENCY_REPORT_H

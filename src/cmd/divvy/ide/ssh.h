@@ -17,6 +17,8 @@
  * Open connections survive a restart of divvyd, and so do those that wait for their job. If the
  * connection that submitted the job closes before the job starts, one process stays on the server
  * to start it.
+ *
+ * Only one of the open connections gets the job's warnings, such as that of the time limit.
  */
 #ifndef DIVVY_CMD_DIVVY_IDE_SSH_H
 #define DIVVY_CMD_DIVVY_IDE_SSH_H
