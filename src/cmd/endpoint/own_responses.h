@@ -1,6 +1,9 @@
 /*
  * own_responses.h - the responses that the endpoint writes itself. Each function appends a whole
  * one to `out`, or only its head for a HEAD request. No I/O.
+ *
+ * A request for a check's path gets a copy of the server's answer only if it has no Origin, because
+ * the copy lacks the server's CORS headers.
  */
 #ifndef DIVVY_CMD_ENDPOINT_OWN_RESPONSES_H
 #define DIVVY_CMD_ENDPOINT_OWN_RESPONSES_H

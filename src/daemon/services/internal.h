@@ -318,7 +318,10 @@ void services_sync_routes(struct daemon *d);
 /* ---- view.c ---- */
 
 enum service_state service_shown_state(const struct service *s);
-/* While requests fail at every ready replica: until when it is down unless one succeeds. Else 0. */
+/*
+ * While requests fail at every ready replica: until when it is down unless one succeeds. Else 0.
+ * That is a minute after the last failure. One client's failures alone do not count.
+ */
 int64_t service_failing_until_us(const struct service *s);
 /* 0: unknown. */
 struct replica_wait {

@@ -1,6 +1,10 @@
 /*
  * Whether a service could start a replica. While it is awake, the answer decides whether it may
  * sleep, or make room for an update. While it has no replica, the answer is what its state and its health check report.
+ *
+ * A sleeping service is down if its start is more than the 9 minutes away for which a request is
+ * held. If the start is unknown, as behind jobs without a time limit, or loading takes longer than
+ * that, it is down only once 9 minutes have passed.
  */
 #include "daemon/services/internal.h"
 

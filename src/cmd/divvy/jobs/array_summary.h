@@ -5,6 +5,8 @@
  *     failed     3,5
  *     completed  0-2,4,6-9
  *     resubmit   divvy submit --again 32 --array 3,5
+ *
+ * Values or arguments are named for at most ten unsuccessful tasks.
  */
 #ifndef DIVVY_CMD_DIVVY_JOBS_ARRAY_SUMMARY_H
 #define DIVVY_CMD_DIVVY_JOBS_ARRAY_SUMMARY_H

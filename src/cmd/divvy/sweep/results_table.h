@@ -11,7 +11,8 @@
  *       ValueError: loss is NaN
  *     To rerun what did not complete: divvy submit --again 1 --sweep --failed
  *
- * A large sweep shows a sample of each state, and only the most frequent errors.
+ * A large sweep shows a sample of each state, and only the five most frequent errors.
+ * Cancelled tasks do not count as errors.
  */
 #ifndef DIVVY_CMD_DIVVY_SWEEP_RESULTS_TABLE_H
 #define DIVVY_CMD_DIVVY_SWEEP_RESULTS_TABLE_H

@@ -4,6 +4,9 @@
  * A body that begins with '{' is read as JSON whatever its Content-Type says, because `curl -d`
  * calls it a form. Only its structure is followed, so the rest of a malformed body is the server's
  * to refuse.
+ *
+ * Without `model`, the router takes `name` in Ollama's requests that show or manage models, and
+ * `source` in /api/copy.
  */
 #ifndef DIVVY_CMD_ENDPOINT_MODEL_FIELD_H
 #define DIVVY_CMD_ENDPOINT_MODEL_FIELD_H
