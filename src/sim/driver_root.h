@@ -23,6 +23,8 @@
  * has their major number, so open(2) fails with ENXIO, but only after the permission and device
  * cgroup checks. Otherwise they are empty files with the same modes. Formats and minor numbers
  * follow the Linux drivers 535 to 595.
+ *
+ * With the feature minor:N, the GPUs with lower minor numbers appear only on the PCI bus.
  */
 #ifndef DIVVY_SIM_DRIVER_ROOT_H
 #define DIVVY_SIM_DRIVER_ROOT_H

@@ -9,6 +9,8 @@
  *   … poll sock; step_read_exit(sock, &end, e) until it returns 1 …
  *
  * core/proto/attach_protocol.h defines the wire format.
+ *
+ * A process starts in the working directory of the srun call, unless that has --chdir.
  */
 #ifndef DIVVY_CLIENT_RPC_SRUN_STEP_H
 #define DIVVY_CLIENT_RPC_SRUN_STEP_H

@@ -5,6 +5,8 @@
  * after the host's GPUs, so that a container with a new host name gets its queue back. Other
  * commands do not load the driver, and follow a link instead (client/rpc/personal_queue.h).
  * Nothing is kept in /run/user, which a logout removes.
+ *
+ * Its configuration keeps no GPU spare for short jobs.
  */
 #ifndef DIVVY_CMD_DIVVY_PERSONAL_PERSONAL_H
 #define DIVVY_CMD_DIVVY_PERSONAL_PERSONAL_H

@@ -4,6 +4,9 @@
  * A GPU whose device node the caller cannot open is not enumerated, and neither is a MIG device
  * whose capability nodes it cannot open. Nodes are looked up under $DIVVY_DRIVER_ROOT, or else the
  * machine's root/ (sim/driver_root.h). A missing node does not deny access.
+ *
+ * With the fault no-admin, NVML refuses to change settings and to list or change MIG instances, but
+ * existing MIG devices remain usable.
  */
 #ifndef DIVVY_SIM_LIB_NVML_DEVICE_PERMISSIONS_H
 #define DIVVY_SIM_LIB_NVML_DEVICE_PERMISSIONS_H
