@@ -4,7 +4,7 @@
  * A driver call can hang, so a child process makes them (host/driver/ipc/child.h). If a GPU does
  * not respond, the child is replaced by one that skips it. The GPU is tried again later, but only
  * once the stuck child has died, so that such children cannot accumulate. On a host with MIG, each
- * child takes only one snapshot.
+ * child takes only one snapshot. A change of MIG mode by Divvy waits for the end of that reading.
  *
  * A GPU counts as unresponsive when a call takes more than 5 seconds.
  */

@@ -2,6 +2,9 @@
  * divvy-top, which `divvy top` executes: one poll loop over the terminal, divvyd and the driver.
  *
  * Nothing here blocks, so `q` works whatever hangs. model/model.h describes the state.
+ *
+ * It also prints a single frame if TERM is unset or dumb. The width of a single frame is COLUMNS,
+ * else that of the terminal, else 120.
  */
 #include <locale.h>
 #include <pwd.h>
