@@ -3,7 +3,7 @@
  *
  * A finding collects the results of one check over all tested allocations. It is broken if any
  * allocation breaks the guarantee, otherwise proved if any proves it; otherwise it lists the
- * obstacles.
+ * obstacles. A job on a slice must also see all of that slice's multiprocessors.
  *
  *     struct verify_finding all[VERIFY_CHECK_COUNT] = { { .result = VERIFY_NOT_PROVED } };
  *     verify_check_report(&given, report, all);      // for each allocation
