@@ -5,6 +5,8 @@
  * preempt it. One user's long jobs together hold at most a fraction of the GPUs (at least one GPU),
  * even on an idle server, so anything that a user holds beyond that is released soon.
  *
+ * That fraction limits both their compute and their memory.
+ *
  * Replicas of services do not count: policy.service_gpus limits them for the same purpose.
  *
  * On a small server that minimum can be everything. Jobs longer than a day therefore also count

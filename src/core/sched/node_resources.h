@@ -13,7 +13,8 @@
  * --mem and in place of the default.
  *
  * A job without a GPU needs a slot instead, since otherwise a burst of them would all start at
- * once. Interactive jobs and jobs that only notify their owner need none.
+ * once. Interactive jobs and jobs that only notify their owner need none. A job without a GPU has
+ * no default, so only the CPUs and RAM that it requests are counted.
  *
  * A reservation (reservation.h) also reserves the job's node resources. As long as one more job
  * fits beside all running and reserved jobs, every check costs a single comparison.

@@ -9,6 +9,9 @@
  * - such a job has no reservation of its own;
  * - no job is rejected or stopped because of it.
  *
+ * A user whose jobs are all blocked by other limits does not count as waiting. A slice counts as
+ * its fraction of the GPU's compute, whatever its memory.
+ *
  * A waiting user therefore gets capacity only when a running job ends, and max_time bounds how long
  * that takes.
  *

@@ -14,6 +14,9 @@
  *
  * The process locks DRIVER_ROOT/run/divvy-cards/switch-UUID, so a switch ends with its process.
  * Every user can see the lock, but only the owner of that directory can take it.
+ *
+ * Without Landlock (Linux 5.13), the other processes cannot keep NVML off that GPU, so they open it
+ * during each poll and close it again.
  */
 #ifndef DIVVY_HOST_DRIVER_MODE_SWITCH_H
 #define DIVVY_HOST_DRIVER_MODE_SWITCH_H
