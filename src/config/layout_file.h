@@ -10,6 +10,7 @@
  *         mode: whole
  *
  * The parser checks syntax, counts and duplicate GPUs, but not whether a GPU supports the profiles.
+ * The list `uuids` of an entry has one UUID for each slice, in the order of `slices`.
  */
 #ifndef DIVVY_CONFIG_LAYOUT_FILE_H
 #define DIVVY_CONFIG_LAYOUT_FILE_H
