@@ -6,6 +6,11 @@
  * (daemon/health/cuda_check.h). Any error is a failure, so that causes which nobody has listed are
  * found too, except for those that can have another explanation.
  *
+ * Error 46 is a failure if it comes from creating a context on an idle GPU: a vGPU has no license,
+ * or the compute mode prohibits it. The vGPU host driver has no CUDA, so under it every error is a
+ * failure unless a check has passed before. A failed check is repeated at least every 10 seconds.
+ * While jobs keep failing, one of their failures is checked at least every 15 seconds.
+ *
  *     struct cuda_observation o = { .code = 802, .uvm_loaded = true };
  *     cuda_start_diagnose(&o);       // CUDA_START_FAILED, "the NVLink fabric is not ready", …
  */

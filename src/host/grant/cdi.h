@@ -22,6 +22,9 @@
  * divvyd takes a slice out of its own file before it destroys the slice, and a GPU before it
  * changes the GPU's MIG mode, because a new slice can reuse the device numbers of an old one. It
  * deletes the file if it cannot write it.
+ *
+ * NVIDIA's hook is NVIDIA_CDI_HOOK_PATH, or else nvidia-cdi-hook in /usr/bin or in the GPU
+ * Operator's /usr/local/nvidia/toolkit.
  */
 #ifndef DIVVY_HOST_GRANT_CDI_H
 #define DIVVY_HOST_GRANT_CDI_H

@@ -3,7 +3,7 @@
  *
  * Each kernel needs a fixed amount of GPU time, however long it is delayed or preempted. The time
  * received is therefore the number of completed kernels times their length, and events give the
- * time that this took. Work is queued ahead, so the GPU does not wait for the host.
+ * time that this took. 100 ms of work is queued ahead, so the GPU does not wait for the host.
  */
 #ifndef DIVVY_SIM_PROBE_PROBE_LOAD_H
 #define DIVVY_SIM_PROBE_PROBE_LOAD_H

@@ -6,7 +6,7 @@
  *     divvy: #1_0 failed with exit status 1
  *
  * Lines are printed whole and without control characters, so that tasks cannot overwrite each
- * other's. A line that stays incomplete, such as a progress bar, is printed every few seconds if it
+ * other's. A line that stays incomplete, such as a progress bar, is printed every 5 seconds if it
  * has changed. A log that several tasks write to is printed once.
  */
 #ifndef DIVVY_CMD_DIVVY_SWEEP_FOLLOW_H
