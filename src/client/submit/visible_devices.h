@@ -8,6 +8,9 @@
  * The search covers the command, the job script, and the first few shell and Python files that
  * they run or import. It expands no variable and executes nothing, so the result is only fit for a
  * warning.
+ *
+ * Of an imported module, only the unindented lines count, because the others may never run. There
+ * is no warning for hiding all GPUs or, behind a device filter, for choosing among the job's own.
  */
 #ifndef DIVVY_CLIENT_SUBMIT_VISIBLE_DEVICES_H
 #define DIVVY_CLIENT_SUBMIT_VISIBLE_DEVICES_H

@@ -12,6 +12,8 @@
  * are not judged, nor is GET once a replica has been sent a body, because a hung engine's server
  * still answers those. Ollama's probe can reload a model, so a probe that names one is sent only
  * after 3 minutes of silence.
+ *
+ * The probe is sent when a client gives up on a silent replica, or has waited there for 15 seconds.
  */
 #ifndef DIVVY_CMD_ENDPOINT_SILENCE_H
 #define DIVVY_CMD_ENDPOINT_SILENCE_H

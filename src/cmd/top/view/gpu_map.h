@@ -7,6 +7,8 @@
  * add sensors and a sparkline, and tall ones a second line for each GPU.
  *
  * For a GPU in MIG mode, the sparkline is that of the selected job's slice.
+ *
+ * On a terminal, the map gets at most 40% of the lines.
  */
 #ifndef DIVVY_CMD_TOP_VIEW_GPU_MAP_H
 #define DIVVY_CMD_TOP_VIEW_GPU_MAP_H

@@ -174,7 +174,7 @@ struct replica_cpu {
     int64_t used_us, read_us;
 };
 
-/* A generating server keeps a CPU busy, also on a slice that reports no utilization. */
+/* A generating server keeps a CPU busy (5% counts), also on a slice that reports no utilization. */
 bool replica_uses_cpu(struct replica_cpu *last, int64_t used_us, int64_t now_us);
 
 /* The stored form. New reference. */

@@ -17,6 +17,8 @@
  * lost). A handle encodes its kind, GPU, instance IDs and incarnation in its bits. It therefore
  * needs no freeing, and a handle to a destroyed instance never matches a later one at the same
  * placement. With SIM_FAITHFUL, it names a record of sim/lib/nvml/session_cache.h instead.
+ *
+ * As nvml.h says, a lookup by UUID fails while any GPU is lost, even if it names another GPU.
  */
 #ifndef DIVVY_SIM_NVML_CORE_H
 #define DIVVY_SIM_NVML_CORE_H
