@@ -8,6 +8,10 @@
  * Changes are logged, not cycles. A large array gets the first line of each kind in an interval,
  * and a summary for the rest. Services log the starts and ends of their replicas themselves.
  * Nothing is stored, so a restart repeats one line for each reservation.
+ *
+ * That interval is 10 minutes. A reservation is logged again if it moves to other GPUs or is
+ * delayed by 10 minutes. After four such lines, a job gets at most one in 10 minutes. All jobs
+ * together get eight such lines a second, so brief reservations can be left out.
  */
 #ifndef DIVVY_DAEMON_JOBS_JOB_LOG_H
 #define DIVVY_DAEMON_JOBS_JOB_LOG_H

@@ -22,6 +22,10 @@
  *
  * Invariants: a lost, hidden or skipped GPU never affects the others. driver_step executes exactly
  * one step and verifies the result. A struct driver belongs to one thread.
+ *
+ * While a GPU is missing, NVML is reopened at most every ten seconds, because only a new session
+ * shows whether it is back. The activity of a GPU's slices is measured in turn, one in each poll,
+ * because a sample is costly. Each value is the average since the previous one.
  */
 #ifndef DIVVY_HOST_DRIVER_DRIVER_H
 #define DIVVY_HOST_DRIVER_DRIVER_H
