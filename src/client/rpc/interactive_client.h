@@ -55,7 +55,8 @@ int attach_relay(int sock, bool pty, struct job_exit *ret, struct err *e);
  * or SIGTERM counts as a hangup. Otherwise, a SIGHUP from another process reaches the job only if
  * the terminal is still open two seconds later.
  *
- * A resumed window loses one row for a moment, so that a full-screen program redraws.
+ * A resumed full-screen program loses one row for a moment, because many redraw only if their size
+ * has changed.
  */
 int attach_relay_detachable(int sock, bool resume, struct job_exit *ret, struct err *e);
 

@@ -2,7 +2,7 @@
  * candidate.h - a layout that the advisor tries, and the GPUs that result from it.
  *
  * A pair of layouts for day and night has at most one partitioned GPU at night. It is tried only if
- * most of the small jobs' GPU hours are submitted by day, and if enough of the other jobs have time
+ * 75 % of the small jobs' GPU hours are submitted by day, and if 25 % of the others have time
  * limits that fit into a night, because only those can use a GPU that is whole for one night.
  *
  * Fixed slices are tried on up to eight different numbers of GPUs. They are not tried beside mode
