@@ -30,7 +30,9 @@ def test_the_files_keep_the_limits_and_name_what_is_lost(box):
 
     conf, notes = generate("hard", "")
     assert " DefaultTime=1440 MaxTime=10080\n" in conf and "free RAM" not in notes
-    assert "Slurm starts jobs on a plain GPU that such work uses" in notes and "add 'unmanaged: {action: refuse}'" in notes
+    assert (
+        "Slurm starts jobs on a plain GPU that such work uses" in notes and "add 'unmanaged: {action: refuse}'" in notes
+    )
     assert "the fair-share charge for work outside" in notes and "termination" not in notes
     _, notes = generate("strict", "unmanaged: {action: refuse, terminate: {after: 5m}}\n")
     assert "keeps only logins and cron jobs off" in notes and "termination of work outside" in notes
