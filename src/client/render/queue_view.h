@@ -3,6 +3,10 @@
  *
  * A terminal lists running jobs by ID. In a pipe or JSON, `--sort start` orders them by the end of
  * their time limit.
+ *
+ * A table that is too wide for the terminal leaves out the user if all jobs are the reader's, and a
+ * request or arguments that all jobs have. With `idle` in divvy.yaml, the row of a running job says
+ * when it is not using its GPUs.
  */
 #ifndef DIVVY_CLIENT_RENDER_QUEUE_VIEW_H
 #define DIVVY_CLIENT_RENDER_QUEUE_VIEW_H

@@ -17,8 +17,9 @@
  * been silent for a second without a complete request head. If the loop hangs, its heartbeat ages,
  * and divvyd shows the service as down.
  *
- * On SIGTERM, it refuses held requests, and has the longer of `drain` and `kill_wait` to complete
- * open ones. A successor waits up to 5 s for the lock that it releases with the port.
+ * On SIGTERM, it refuses held requests, except those that wait for their turn at a full replica. It
+ * has the longer of `drain` and `kill_wait` to complete these and the open ones. A successor waits
+ * up to 5 s for the lock that it releases with the port.
  */
 #ifndef DIVVY_CMD_ENDPOINT_ENDPOINT_H
 #define DIVVY_CMD_ENDPOINT_ENDPOINT_H

@@ -4,8 +4,9 @@
  * These verbs start no job. They check the job options, and store them in the configuration of
  * another program, which starts the job each time it needs one.
  *
- * A kernel's job ends with its launcher (divvy_kernel.py). If the launcher's `divvy run` gets
- * SIGKILL while the job waits, the job still starts, and ends 30 seconds later.
+ * A kernel's job ends with its launcher (divvy_kernel.py), except that a restart keeps it until the
+ * next launcher has submitted a job. If the launcher's `divvy run` gets SIGKILL while the job
+ * waits, divvyd cancels the job (daemon/jobs/callers.h).
  *
  *     AUTO(ide_job) struct ide_job job = { .args = NULL };
  *     ide_job_parse(&job, s, (struct subcommand_syntax){ .doc = doc }, argc, argv, NULL);
