@@ -131,12 +131,13 @@ def test_the_machines_are_prepared(site, login):
 
 
 def test_divvyd_keeps_its_jobs_when_its_data_moves_to_another_disk(site):
-    """The copy first has the wrong owner and mode. The server keeps the link for the rest of the story."""
+    """The directory first has the wrong owner and mode. The server keeps the link for the rest of the story."""
     host = site.hosts[2]
     job = int(host.run("alice", f"divvy submit --wait --name before --gpus 1 {SMALL} -- {PROBE}").stdout)
     host.as_root(
+        "systemctl stop divvyd; chown -R admin /var/lib/divvy; chmod 700 /var/lib/divvy; systemctl start divvyd\n"
         "systemctl stop divvyd; cp -a /var/lib/divvy /srv/divvy; rm -r /var/lib/divvy; ln -s /srv/divvy /var/lib/divvy\n"
-        "chown -R admin /srv/divvy; chmod 700 /srv/divvy; systemctl start divvyd; divvy status --wait 5m"
+        "systemctl start divvyd; divvy status --wait 5m"
     )
     assert "before" in host.run("alice", f"divvy show {job}").stdout
     host.run("alice", f"divvy run --gpus 1 {SMALL} -- {PROBE}")
