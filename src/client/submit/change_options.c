@@ -391,9 +391,8 @@ static const char *passed_jobs(const struct session *s, struct client *c)
     auto_json json_t *me = NULL;
     bool is_operator = !s->cluster && client_get(c, "/v1/me", &me, NULL) == 0 &&
                        json_is_true(json_object_get(me, "operator"));
-    return is_operator
-               ? " ahead of all waiting jobs; quotas and other users' reservations still apply"
-               : " ahead of your other waiting jobs";
+    return is_operator ? " ahead of all waiting jobs, within quotas and reservations"
+                       : " ahead of your other waiting jobs";
 }
 
 int subcommand_change(struct session *s, int argc, char **argv)
