@@ -1,37 +1,86 @@
 #include "host/filter/logins.h"
 
+#include <fcntl.h>
 #include <string.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/proc.h"
 #include "host/filter/discover.h"
 
 #define PAM_DIR "/etc/pam.d"
-#define PAM_FILE_MAX 65536
+#define SETTINGS_MAX (16u << 20) /* bytes of a file */
 #define ANY_USER ((uid_t)-1)
 
-static bool pam_file_adopts(int dir, const char *name)
+typedef bool line_test_fn(const char *line);
+
+/* 1 if a line passes the test without its comment, 0 if none does, or a negative errno. */
+static int file_has_line(const char *path, line_test_fn *test)
 {
     auto_free char *text = NULL;
-    if (file_read(dir, name, PAM_FILE_MAX, &text, NULL, NULL) < 0)
-        return false;
+    int r = file_read(AT_FDCWD, path, SETTINGS_MAX, &text, NULL, NULL);
+    if (r < 0)
+        return r;
     for (char *rest = text, *line; (line = strsep(&rest, "\n"));) {
         line[strcspn(line, "#")] = '\0';
-        if (strstr(line, "pam_slurm_adopt"))
+        if (test(line))
+            return 1;
+    }
+    return 0;
+}
+
+/* Reads every file with this ending, because the main file may include any other. */
+static bool directory_has_line(const char *root, const char *directory, const char *ending,
+                               line_test_fn *test)
+{
+    auto_free char *path = file_under(root, directory);
+    auto_dir DIR *dir = opendir(path);
+    for (const struct dirent *entry; dir && (entry = readdir(dir));) {
+        if (entry->d_name[0] == '.' || !text_ends(entry->d_name, ending))
+            continue;
+        auto_free char *file = text_fmt("%s/%s", path, entry->d_name);
+        if (file_has_line(file, test) > 0)
             return true;
     }
     return false;
 }
 
-/* Reads every file, because that of sshd may include any other. */
-static bool pam_adopts_logins(const char *root)
+static bool adopts_logins(const char *line)
 {
-    auto_free char *path = file_under(root, PAM_DIR);
-    auto_dir DIR *dir = opendir(path);
-    for (const struct dirent *entry; dir && (entry = readdir(dir));)
-        if (entry->d_name[0] != '.' && pam_file_adopts(dirfd(dir), entry->d_name))
+    return strstr(line, "pam_slurm_adopt");
+}
+
+/* The true values are 1, yes, true and up. */
+static bool enables_pam(const char *line)
+{
+    const char *key = strcasestr(line, "UsePAM");
+    if (!key)
+        return false;
+    const char *value = key + strlen("UsePAM");
+    value += strspn(value, " \t=\"");
+    return value[0] && strchr("1yYtTuU", value[0]);
+}
+
+static bool slurm_uses_pam(const char *root)
+{
+    static const char *const directories[] = { "/etc/slurm", "/run/slurm/conf", "/etc/slurm-llnl",
+                                               "/usr/local/etc", "/opt/slurm/etc" };
+    for (size_t i = 0; i < ARRAY_LEN(directories); i++)
+        if (directory_has_line(root, directories[i], ".conf", enables_pam))
             return true;
     return false;
+}
+
+static bool may_run_pam_systemd(const char *line)
+{
+    return strstr(line, "pam_systemd") || strstr(line, "include") || strstr(line, "substack");
+}
+
+/* Without a file for Slurm, PAM uses the service "other", which on Debian runs pam_systemd. */
+static bool pam_makes_jobs_logins(const char *root)
+{
+    auto_free char *path = file_under(root, PAM_DIR "/slurm");
+    return file_has_line(path, may_run_pam_systemd) != 0 && slurm_uses_pam(root);
 }
 
 static bool starts_slurm_jobs(pid_t pid)
@@ -70,8 +119,11 @@ static bool slurm_runs_in_login(const struct filter_policy *p, const struct filt
 static const char *find_obstacle(const struct filter_policy *p, const char *root)
 {
     AUTO(filter_rules) struct filter_rules rules = FILTER_RULES_INIT;
-    if (pam_adopts_logins(root))
+    if (directory_has_line(root, PAM_DIR, "", adopts_logins))
         return "pam_slurm_adopt decides which GPUs a login gets";
+    if (pam_makes_jobs_logins(root))
+        return "UsePAM can put Slurm's jobs in a login; write a " PAM_DIR
+               "/slurm that has no pam_systemd and no include";
     filter_discover_rules(p, &rules);
     if (rules.slurm_gpu_count && !rules.login_count)
         return "logins have no cgroup of their own, which needs systemd";

@@ -6,8 +6,9 @@
  * which a device program cannot see. So pool slurm is closed to the cgroups of logins instead, and
  * whatever the filter does not know stays open.
  *
- * Slurm's work can still be in such a cgroup: a session that pam_slurm_adopt has adopted, or a job of
- * a slurmd that was started from a shell. The filter then leaves the whole pool open.
+ * Slurm's work can still be in such a cgroup: a session that pam_slurm_adopt has adopted, a job for
+ * which UsePAM runs pam_systemd, or a job of a slurmd that was started from a shell. The filter then
+ * leaves the whole pool open.
  *
  *     filter_policy_add_slurm_gpu(&policy, &numbers, gpu, has_outputs);
  *     filter_logins_spare_slurm(&policy, root);
@@ -19,7 +20,8 @@
 
 /*
  * Removes the GPUs of pool slurm from the policy of the Divvy at `root` if logins cannot be told
- * from Slurm's work, and sets p->slurm_open_why. Reads PAM's files and the list of processes.
+ * from Slurm's work, and sets p->slurm_open_why. Reads PAM's and Slurm's files, and the list of
+ * processes.
  */
 void filter_logins_spare_slurm(struct filter_policy *p, const char *root);
 

@@ -100,6 +100,19 @@ def test_pool_slurm_stays_open_while_slurms_work_can_be_in_a_login(box):
             node.wait_for_logins([1])
             assert "start slurmd with systemctl" in " ".join(node.divvy.run("filter").stdout.split())
         node.wait_for_logins([])
+        conf, stack = box.divvy.root / "etc/slurm/slurm.conf", pam.with_name("slurm")
+        conf.parent.mkdir()
+        for setting, session, is_open in (
+            ("UsePAM=0 # UsePAM=1", None, False),
+            ("UsePAM=1", None, True),
+            ("usepam = Yes", "@include common-session", True),
+            ("UsePAM=1", "session optional pam_systemd.so", True),
+            ("UsePAM=1", "session required pam_limits.so", False),
+        ):
+            conf.write_text(f"{setting}\n")
+            if session:
+                stack.write_text(f"{session}\n")
+            assert ("UsePAM" in (node.divvy.json("filter", "dry-run")["slurm_open_why"] or "")) == is_open, setting
         pam.write_text("account required pam_slurm_adopt.so\n")
         node.wait_for_logins([1])
         assert "pam_slurm_adopt" in node.divvy.json("filter", "dry-run")["slurm_open_why"]
