@@ -53,7 +53,7 @@ fi
 
 DRIVER_UNIT = """[Unit]
 DefaultDependencies=no
-After=local-fs.target
+After=systemd-remount-fs.service
 Before=sysinit.target divvy-filter.service
 [Service]
 Type=oneshot

@@ -23,6 +23,12 @@ SMALL = "--cpus 1 --mem 200M"  # each host has only this machine's CPUs
 PROBE = "divvy-probe -q -m 1G"
 INSTALL = "DEBIAN_FRONTEND=noninteractive apt-get -qy install"
 RECOVERY_S = 300  # far above what a node needs, and far below Slurm's own half hour
+SLOW_DISK = """[Unit]
+DefaultDependencies=no
+[Service]
+Type=oneshot
+ExecStart=sleep 5
+"""
 
 
 def blocks(heading, language=""):
@@ -133,6 +139,9 @@ def test_the_machines_are_prepared(site, login):
 def test_divvyd_keeps_its_jobs_when_its_data_moves_to_another_disk(site):
     """The directory first has the wrong owner and mode. The server keeps the link for the rest of the story."""
     host = site.hosts[2]
+    host.write("/etc/systemd/system/slow-disk.service", SLOW_DISK)
+    host.write("/etc/fstab", "/disk /srv none bind,x-systemd.requires=slow-disk.service\n")
+    host.as_root("mkdir /disk; systemctl daemon-reload; systemctl start srv.mount")
     job = int(host.run("alice", f"divvy submit --wait --name before --gpus 1 {SMALL} -- {PROBE}").stdout)
     host.as_root(
         "systemctl stop divvyd; chown -R admin /var/lib/divvy; chmod 700 /var/lib/divvy; systemctl start divvyd\n"
@@ -199,6 +208,30 @@ def test_the_filter_keeps_logins_off_the_gpus_but_no_job(site, login):
     login.run("alice", f"srun -w {second.name} --gres=gpu:1 {PROBE}")
     assert open_gpus(second, "bob") == []
     second.as_root("systemctl start divvyd divvy-slurm-sync")
+
+
+def test_a_job_has_its_gpu_at_once_when_slurm_uses_pam(site, login):
+    """Debian has no PAM file for Slurm, so pam_systemd gives each job a login session."""
+    host = site.hosts[1]
+    host.as_root("echo UsePAM=1 >>/etc/slurm/slurm.conf; systemctl restart slurmd")
+    wait_for(lambda: open_gpus(host, "bob") == [0, 1, 2, 3], "pool slurm is open", RECOVERY_S)
+    assert "UsePAM" in host.as_root("divvy filter")
+    login.run("alice", f"srun -w {host.name} --gres=gpu:1 {PROBE}")
+
+    stack = "".join(f"{kind} required pam_permit.so\n" for kind in ("auth", "account", "session"))
+    host.write("/etc/pam.d/slurm", stack)
+    wait_for(lambda: open_gpus(host, "bob") == [], "pool slurm is closed", RECOVERY_S)
+    login.run("alice", f"srun -w {host.name} --gres=gpu:1 {PROBE}")
+    host.as_root("sed -i /^UsePAM=/d /etc/slurm/slurm.conf; systemctl restart slurmd")
+
+
+def test_the_boot_attaches_the_filter_from_a_slow_disk_without_divvyd(site, login):
+    host, drop_in = site.hosts[2], "/etc/systemd/system/divvyd.service.d/down.conf"
+    host.write(drop_in, "[Unit]\nConditionPathExists=/nonexistent\n")
+    host.reboot()
+    assert open_gpus(host, "bob") == []
+    host.as_root(f"rm {drop_in}; systemctl daemon-reload; systemctl start divvyd; divvy status --wait 5m")
+    wait_for_service(login)
 
 
 def test_jobs_run_again_after_a_reboot_of_the_login_node(site, login):
