@@ -117,7 +117,8 @@ def test_a_new_layout_waits_only_for_the_pod_in_its_way(site: Site) -> None:
             site.cluster.delete("medium")
             site.active.remove("medium")
 
-    site.follow("--wait --yes /dev/stdin", meanwhile=finish_medium_once_the_layout_waits)
+    change = guide_block("{1g.10gb: 7}}]").replace("layout apply", "layout apply --wait")
+    site.shell(change, meanwhile=finish_medium_once_the_layout_waits)
     site.cluster.wait(lambda: site.cluster.offers(SMALL) == 7, "the node offers seven small slices")
     assert "medium" not in site.active and site.phase("small") == site.phase("old") == "Running"
 
