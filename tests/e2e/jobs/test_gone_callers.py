@@ -44,6 +44,7 @@ def test_a_killed_caller_keeps_no_gpu_idle(divvy, start, command):
 def test_a_restart_keeps_a_living_caller_and_forgets_no_other(box, divvy, start):
     gone, later = start(*RUN, "true"), start(*RUN, "true", job=3)
     living = start(*RUN, "touch", "ran", job=4)
+    divvy.submit("--hold", "true")  # once this is acknowledged, so is job 4, which may be visible sooner
     living.send_signal(signal.SIGSTOP)  # as after Ctrl-Z
     divvy.kill()
     gone.kill()
