@@ -131,8 +131,8 @@ static int print_answer(const struct session *s, const struct job_spec *spec, js
 }
 
 /*
- * divvyd estimates only jobs that may start now. A reader is told what is left out; a script
- * would take the answer for the job's real start, and so still gets the refusal.
+ * divvyd estimates only jobs that may start now. A person gets a list of the ignored options. A
+ * script would take the estimate for the job's real start, and so still gets the refusal.
  */
 static void leave_out_delays(struct job_spec *spec, struct text *ret_options)
 {
