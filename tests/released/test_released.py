@@ -8,6 +8,7 @@ backup.
 import fcntl
 import json
 import pathlib
+import re
 import shutil
 import sqlite3
 import struct
@@ -244,7 +245,7 @@ def check_vgpus(divvy, lib):
 
 
 @pytest.mark.root
-def test_the_store_opens_whole_and_its_job_goes_on(kept):
+def test_the_store_opens_whole_and_its_job_goes_on(kept, release):
     divvy, lib, supervisor = kept
     before = schema(lib / "divvy.db")
     told = json.loads((lib / "jobs.json").read_text())["jobs"]
@@ -270,11 +271,19 @@ def test_the_store_opens_whole_and_its_job_goes_on(kept):
     if "services" in before:
         check_services_bookings_and_vgpus(divvy, lib)
     divvy.stop()
+    assert has_todays_version(release) or list(lib.glob("backup/divvy.db.*")), "a downgrade needs a migration's copy"
     for table, (strict, columns) in schema(lib / "divvy.db").items():
         if table in before:
             assert strict == before[table][0], f"{table} was made anew"
             assert columns.items() >= before.pop(table)[1].items(), f"{table} lost a column"
     assert not before, "a table is gone"
+
+
+def has_todays_version(release):
+    """True for the latest release, until the next version is set."""
+    version = re.search(r"^  version: '(.*)',$", (harness.SOURCE / "meson.build").read_text(), re.MULTILINE)[1]
+    changes = (harness.SOURCE / "docs/reference/changes.md").read_text()
+    return bool(re.search(rf"^\| \[{version}\]\S+ \| `{release.name[:8]}` \|$", changes, re.MULTILINE))
 
 
 @pytest.mark.parametrize("release", RELEASES[3:], ids=lambda path: path.name)  # earlier ones have no copies

@@ -113,7 +113,6 @@ def test_a_personal_queue_goes_back_as_its_guide_says(box):
     running = work.start("running", "--gpus", "1")
     waiting = work.submit("waiting", "--gpus", "1")
     install(divvy, harness.PROGRAMS)
-    divvy.run("stop")  # Until the next release, both report the same version, and `start` would keep the old divvyd.
     divvy.run("start")
     newer = work.start("newer")
 

@@ -320,5 +320,10 @@ static const char version_4[] =
     "CREATE INDEX gpu_events_gpu ON gpu_events (gpu, seq);";
 /* clang-format on */
 
-const char *const store_migrations[] = { version_1, version_2, version_3, version_4, migration_5 };
+/* Only the JSON in the rows has new keys, which earlier releases cannot read. */
+static const char version_6[] = "";
+
+const char *const store_migrations[] = {
+    version_1, version_2, version_3, version_4, migration_5, version_6,
+};
 const int store_version = ARRAY_LEN(store_migrations);
