@@ -55,7 +55,8 @@ int sim_gpu_set_mig(struct sim_state *st, const struct sim_gpu_model *gpu_models
     if (c->mig_current == on)
         return 0;
     bool held_by_vgpus = sim_vgpu_count(st, gpu) > 0 || (!on && c->vgpu.vfs_enabled);
-    if (busy || (c->faults & SIM_FAULT_IN_USE) || sim_gpu_instances(c) > 0 || held_by_vgpus)
+    bool in_use = busy || (c->faults & SIM_FAULT_IN_USE);
+    if (in_use || sim_gpu_instances(c) > 0 || held_by_vgpus)
         return -EBUSY;
     bool pends = c->faults & SIM_FAULT_PASSTHROUGH &&
                  gpu_models[c->gpu_model].mig_enable == SIM_MIG_GPU_RESET;

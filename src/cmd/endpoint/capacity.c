@@ -115,7 +115,8 @@ static void take_report(struct capacity *c, const struct load_report *report, in
     if (!continues || is_news(c, report, now_us)) {
         /* A queue that goes although no request has ended was for a prefill or a grammar. */
         bool was_passing = c->last.waiting && !c->released;
-        c->has_queued = report->waiting || (c->has_queued && continues && !was_passing);
+        bool earlier_queue_counts = c->has_queued && continues && !was_passing;
+        c->has_queued = report->waiting || earlier_queue_counts;
         c->released = c->released && report->waiting && c->last.waiting;
         c->runs = report->slots ? report->slots : runs_by_queue(c, report);
         c->last = *report;

@@ -183,6 +183,18 @@ static bool status_is_urgent(const struct endpoint *p)
            (now->held && !old->held);
 }
 
+static bool counts_differ(const struct endpoint_status *a, const struct endpoint_status *b)
+{
+    return a->open != b->open || a->held != b->held || a->waiting != b->waiting ||
+           a->requests != b->requests || a->refused != b->refused;
+}
+
+static bool states_differ(const struct endpoint_status *a, const struct endpoint_status *b)
+{
+    return a->idle_since_us != b->idle_since_us || a->turns != b->turns ||
+           !text_same(a->error, b->error);
+}
+
 static bool lists_differ(const struct endpoint_status *a, const struct endpoint_status *b)
 {
     return memcmp(a->silent, b->silent, sizeof a->silent) != 0 ||
@@ -198,11 +210,11 @@ static bool lists_differ(const struct endpoint_status *a, const struct endpoint_
 static bool status_is_stale(const struct endpoint *p)
 {
     const struct endpoint_status *now = &p->x.status, *old = &p->written;
-    return !p->x.stopping && (status_is_urgent(p) || now->open != old->open ||
-                              now->held != old->held || now->idle_since_us != old->idle_since_us ||
-                              now->requests != old->requests || now->waiting != old->waiting ||
-                              now->turns != old->turns || now->refused != old->refused ||
-                              !text_same(now->error, old->error) || lists_differ(now, old));
+    if (p->x.stopping)
+        return false;
+    if (status_is_urgent(p))
+        return true;
+    return counts_differ(now, old) || states_differ(now, old) || lists_differ(now, old);
 }
 
 static void write_status(struct endpoint *p)

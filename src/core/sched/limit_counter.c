@@ -452,7 +452,8 @@ struct limit_excess limit_counters_check_reserved(struct sched *s, const struct 
             bool is_checked = !only || m == only || is_preemptor;
             if (!is_checked || !limit_counters_include(list[i].entry->group, m))
                 continue;
-            struct limit_counter before = is_preemptor ? without_victims(s, m) : *m, after = before;
+            const struct limit_counter before = is_preemptor ? without_victims(s, m) : *m;
+            struct limit_counter after = before;
             charge(&after, &own);
             after.spread_ppm += added_spread_ppm(m, &own);
             if (after.first_job == e->id)

@@ -176,7 +176,8 @@ int ledger_add_attempt(struct job *j, enum job_state outcome, struct now now, st
 {
     const struct attempt *a = j->attempt;
     auto_json json_t *task = task_record_on_end(j);
-    if ((!a->started_boot_us && !a->ran_before_reboot_us) || j->tenant || j->gpu_test)
+    bool has_started = a->started_boot_us || a->ran_before_reboot_us;
+    if (!has_started || j->tenant || j->gpu_test)
         return 0; /* it never started, is a test, or its benchmark is charged for the whole GPU */
     struct history_row row = { .facts = j->facts,
                                .attempt = a->number,

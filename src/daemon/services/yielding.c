@@ -120,7 +120,8 @@ static void withdraw_promise(struct service *s)
 {
     const struct service_place *promised = service_promised_place(s);
     const struct replica *r = controller_first_waiting(&s->state);
-    if (promised && r && r->seen.no_room && !r->replacement) /* else its predecessor has left */
+    bool lacks_room = r && r->seen.no_room;
+    if (promised && lacks_room && !r->replacement) /* else its predecessor has left */
         service_promise_place(s, promised->number, &(struct placement){ .items = NULL });
 }
 

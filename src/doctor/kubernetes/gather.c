@@ -383,8 +383,9 @@ static void query_cluster(struct kubelet_node *s)
                           count_nodes("!divvy/plugin,nvidia.com/gpu.deploy.device-plugin=divvy",
                                       file ? with : NULL);
     s->gates = s->driver ? run_for_output(gates) : NULL;
-    s->quotas = list_all("resourcequotas", "", "json", file ? with : NULL);
-    s->listing = s->plugin ? list_nodes_and_pending_pods(file ? with : NULL) : NULL;
+    char *kubeconfig = file ? with : NULL;
+    s->quotas = list_all("resourcequotas", "", "json", kubeconfig);
+    s->listing = s->plugin ? list_nodes_and_pending_pods(kubeconfig) : NULL;
 }
 
 static int read_cluster(const char *input, struct kubelet_node *s, struct err *e)

@@ -237,11 +237,18 @@ static int take_nice(struct translation *t, const struct sbatch_option *k, const
     return 0;
 }
 
+static char *rewrite(const struct sbatch_option *k, const char *value)
+{
+    if (k->how == OUTPUT)
+        return sbatch_translate_output(value);
+    if (k->how == EXPORT)
+        return sbatch_translate_export(value);
+    return sbatch_translate_dependency(value);
+}
+
 static int take_rewritten(struct translation *t, const struct sbatch_option *k, const char *value)
 {
-    auto_free char *ours = k->how == OUTPUT   ? sbatch_translate_output(value)
-                           : k->how == EXPORT ? sbatch_translate_export(value)
-                                              : sbatch_translate_dependency(value);
+    auto_free char *ours = rewrite(k, value);
     translation_emit(t, text_fmt("%s=%s", k->ours, ours));
     return 0;
 }

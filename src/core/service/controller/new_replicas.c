@@ -95,6 +95,6 @@ bool decide_verdict(struct decision *d, struct replica *r)
     bool serves = r->seen.served_us > r->seen.failed_us && !r->seen.failing_us;
     if (r->rejected)
         return serves && decide(d, STEP_ACCEPT, r, CAUSE_NONE);
-    return is_new(d->state, r) && old_ones_work(d->state, r) && keeps_failing(d, r) &&
-           decide(d, STEP_REJECT, r, CAUSE_NONE);
+    bool is_broken = is_new(d->state, r) && old_ones_work(d->state, r) && keeps_failing(d, r);
+    return is_broken && decide(d, STEP_REJECT, r, CAUSE_NONE);
 }

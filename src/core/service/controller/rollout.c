@@ -198,16 +198,24 @@ static bool decide_incumbent(struct decision *d, struct replica *r)
     return loaded && r->seen.move && start(d, r->number, NULL, CAUSE_MOVE);
 }
 
+static bool awaits_update(const struct controller_state *s, const struct replica *r)
+{
+    return replica_is_active(r) && replica_has_loaded(r) && is_outdated(s, r) &&
+           !replica_partner(s, r);
+}
+
 static bool decide_update(struct decision *d)
 {
     const struct controller_state *s = d->state;
     struct replica *next = NULL;
-    EACH_REPLICA (r, s)
-        if (replica_is_active(r) && replica_has_loaded(r) && is_outdated(s, r) &&
-            !replica_partner(s, r) && (!next || r->state == REPLICA_UNREADY || r->rejected))
+    EACH_REPLICA (r, s) {
+        bool goes_first = r->state == REPLICA_UNREADY || r->rejected;
+        if (awaits_update(s, r) && (!next || goes_first))
             next = r;
-    return next && !is_changing(s, NULL) && !update_awaits_requests(d) &&
-           start(d, next->number, NULL, CAUSE_UPDATE);
+    }
+    if (!next || is_changing(s, NULL) || update_awaits_requests(d))
+        return false;
+    return start(d, next->number, NULL, CAUSE_UPDATE);
 }
 
 /* ---- the endpoint ---- */
