@@ -7,7 +7,6 @@
 #include "base/macros.h"
 #include "core/job/charge.h"
 #include "core/job/job_time.h"
-#include "core/plan/fit_test.h"
 #include "core/sched/long_jobs.h"
 #include "core/sched/internal.h"
 #include "core/gpu/profiles/profile_name.h"
@@ -597,29 +596,6 @@ struct limit_excess limit_counters_check_submit(const struct job_group *sh, int6
 }
 
 /* ---- explanations ---- */
-
-struct limit_excess limit_blocking_job(struct sched *s, const struct inventory *inv,
-                                       const struct entry *e, struct now now, bool *ret_fits)
-{
-    AUTO(sched_decision) struct sched_decision d = { .job_id = 0 };
-    const struct fit_query *q = e->group->query;
-    *ret_fits = false;
-    if (!e->group->counter_count)
-        return (struct limit_excess){ .counter = NULL };
-    struct place_rules rules = replica_rules(s, inv, q, true, now);
-    size_t level = reservation_level(s, inv, e->limit_us, now);
-    rules.reserved = reserved_capacity_for_query(s, inv, q, level, now);
-    /* If a long job fits only on a spare GPU, the limit is what keeps it. */
-    if (q->long_job && place_test(inv, &q->request, &rules) != PLACE_NOW)
-        rules.bans = untimed_reservation_rules(s, true).bans;
-    rules = last_gpu_avoid(inv, e->group, &q->request, &rules);
-    struct limit_excess x = limit_counters_check_job(s, e, NULL);
-    *ret_fits = place_test(inv, &q->request, &rules) == PLACE_NOW;
-    if (!x.counter && *ret_fits &&
-        place_request(inv, &q->request, &rules, &d.place, &d.plan, NULL) == PLACE_NOW)
-        x = limit_counters_check_job(s, e, &d.place);
-    return x;
-}
 
 struct release {
     int64_t ends_us;

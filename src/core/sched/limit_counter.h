@@ -157,12 +157,6 @@ uint64_t limit_excess_share(const struct limit_excess *x, const struct entry *e)
 /* ---- explanations ---- */
 
 /*
- * Returns the limit that keeps a pending job from starting, if any. `ret_fits`: only limits keep it
- * from the GPUs.
- */
-struct limit_excess limit_blocking_job(struct sched *s, const struct inventory *inv,
-                                       const struct entry *e, struct now now, bool *ret_fits);
-/*
  * Returns when enough running jobs reach their time limits to make room under the limit, and the
  * last of them in `ret_job`. INT64_MAX: unknown.
  */

@@ -8,6 +8,7 @@
 #include "core/job/job_time.h"
 #include "core/sched/blocked_capacity.h"
 #include "core/sched/bookings/booking_windows.h"
+#include "core/sched/limits/explain_limit.h"
 #include "core/sched/long_jobs.h"
 
 struct check {

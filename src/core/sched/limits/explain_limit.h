@@ -9,6 +9,12 @@
 
 #include "core/sched/internal.h"
 
+/*
+ * Returns the limit that keeps a pending job from starting, if any. `ret_fits`: only limits keep it
+ * from the GPUs.
+ */
+struct limit_excess limit_blocking_job(struct sched *s, const struct inventory *inv,
+                                       const struct entry *e, struct now now, bool *ret_fits);
 /* Sets the whole reason: the limit, and when running jobs make room under it. */
 void explain_limit(struct sched *s, const struct job_group *g, const struct limit_excess *over,
                    struct now now, struct sched_explanation *x);
