@@ -8,7 +8,6 @@
 #include "base/macros.h"
 #include "base/parse/shell_scan.h"
 #include "base/parse/string_table.h"
-#include "base/strv.h"
 #include "client/submit/command_check.h"
 
 /* The lists in these tables are words, each between two blanks. */

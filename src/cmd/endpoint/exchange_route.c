@@ -3,8 +3,6 @@
 
 #include <errno.h>
 
-#include "base/macros.h"
-
 #define SUSPICION_US (10 * CLOCK_SECOND)
 #define SPREAD_US (30 * CLOCK_SECOND)
 /* A service may yield in the middle of a batch, which then has to outlast two loading times. */

@@ -1,6 +1,5 @@
 /* What bookings mean for a pending job: its time limit, its reason and its expected start. */
 #include "core/sched/spare/spare_demand.h"
-#include "core/job/job_time.h"
 #include "daemon/bookings/internal.h"
 
 #include <inttypes.h>
@@ -8,8 +7,8 @@
 #include <string.h>
 
 #include "base/location/id_prefix.h"
+#include "core/job/job_time.h"
 #include "core/messages/reason.h"
-#include "core/sched/overtime/overtime.h"
 #include "core/sched/windows/recurring_windows.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"

@@ -28,7 +28,6 @@
 #include "core/messages/reason.h"
 #include "core/messages/share_usage.h"
 #include "core/sched/node/dominant_share.h"
-#include "core/sched/overtime/overtime.h"
 #include "daemon/api/route.h"
 
 /* Call before submit_check, which applies the default. */

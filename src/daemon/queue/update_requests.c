@@ -10,7 +10,6 @@
 #include "base/macros.h"
 #include "core/job/job_params.h"
 #include "core/job/job_time.h"
-#include "core/sched/overtime/overtime.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/jobs/changed_by.h"
 #include "daemon/jobs/default_limit.h"
