@@ -1,4 +1,4 @@
-"""top_measurement.py - a long queue, and the bytes that `divvy top` exchanges. For tests/peers and bench/top."""
+"""top_measurement.py - a long queue, and the bytes that `divvy top` exchanges."""
 import contextlib
 import fcntl
 import os
