@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/parse/pci_address.h"
 #include "base/proc.h"
+#include "base/slurmd_name.h"
 #include "base/strv.h"
 #include "core/job/job.h"
 
@@ -38,8 +39,9 @@ static void collect_programs(struct facts *f)
         comm[strcspn(comm, "\n")] = '\0';
         /* without PID 1, /proc hides processes */
         f->programs_known = f->programs_known || pid == 1;
-        if (!strv_has(f->programs, comm))
-            strv_add(&f->programs, comm);
+        const char *program = slurmd_has_name(comm) ? "slurmd" : comm;
+        if (!strv_has(f->programs, program))
+            strv_add(&f->programs, program);
     }
     if (!f->programs_known)
         strv_add(&f->unseen, "the running programs");

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/proc.h"
+#include "base/slurmd_name.h"
 #include "host/filter/discover.h"
 
 #define PAM_DIR "/etc/pam.d"
@@ -85,8 +86,8 @@ static bool pam_makes_jobs_logins(const char *root)
 
 static bool starts_slurm_jobs(pid_t pid)
 {
-    auto_free char *name = proc_read(pid, "comm", NULL);
-    return text_same(name, "slurmd\n") || text_same(name, "slurmstepd\n");
+    struct proc_stat st;
+    return proc_stat_of(pid, &st) && (slurmd_has_name(st.name) || text_same(st.name, "slurmstepd"));
 }
 
 static bool closes_slurm_gpus(const struct filter_policy *p, const struct filter_rules *r,

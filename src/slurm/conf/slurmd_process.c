@@ -5,7 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/proc.h"
-#include "base/text.h"
+#include "base/slurmd_name.h"
 
 /* NSpid has one number for each PID namespace, from that of /proc down to the process's own. */
 static bool is_roots_in_this_namespace(pid_t pid)
@@ -25,7 +25,7 @@ struct slurmd_process slurmd_process_find(void)
     uint64_t oldest_ticks = UINT64_MAX; /* slurmd's children have its name until they execute */
     auto_dir DIR *proc = opendir("/proc");
     for (pid_t pid; proc_next(proc, &pid);) {
-        if (!proc_stat_of(pid, &st) || st.exiting || !text_same(st.name, "slurmd"))
+        if (!proc_stat_of(pid, &st) || st.exiting || !slurmd_has_name(st.name))
             continue;
         found.absent = false;
         if (st.start_ticks < oldest_ticks && is_roots_in_this_namespace(pid)) {

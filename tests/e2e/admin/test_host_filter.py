@@ -96,10 +96,11 @@ def test_pool_slurm_stays_open_while_slurms_work_can_be_in_a_login(box):
         with subprocess.Popen([*login, *NOBODY, slurmd], stdin=subprocess.PIPE):  # only root's counts
             node = SlurmNode(box, subtree)
             node.wait_for_logins([])
-        with subprocess.Popen([*login, slurmd], stdin=subprocess.PIPE):
-            node.wait_for_logins([1])
-            assert "start slurmd with systemctl" in " ".join(node.divvy.run("filter").stdout.split())
-        node.wait_for_logins([])
+        for program in (slurmd, shutil.copy(slurmd, box.folder / "slurmd-wlm")):  # Debian's, after a reconfiguration
+            with subprocess.Popen([*login, program], stdin=subprocess.PIPE):
+                node.wait_for_logins([1])
+                assert "start slurmd with systemctl" in " ".join(node.divvy.run("filter").stdout.split())
+            node.wait_for_logins([])
         conf, stack = box.divvy.root / "etc/slurm/slurm.conf", pam.with_name("slurm")
         conf.parent.mkdir()
         for setting, session, is_open in (

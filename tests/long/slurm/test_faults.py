@@ -114,7 +114,7 @@ def test_a_warning_about_slurm_conf_does_not_hide_the_nodes(lab):
     lab.login.run("sed", "-i", "s/ CPUs=[0-9]*/ CPUs=997/", "/run/root/slurm/slurm.conf")
     done = install(lab)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "CPUs=997" in lab.login.run("sinfo").stderr
+    assert "CPUs=997" in (lab.login.dir / "log/slurmd.log").read_text()  # in 22.05, every command warns too
     until(lambda: lab.alice.run("divvy", "top", "--once").stdout.count("gpu1 ") == 2, "top has all GPUs", every=1)
 
 
@@ -143,6 +143,23 @@ def test_the_jobs_that_died_with_the_login_node_do_not_count_as_running(joined):
     assert (login.restarts()[batch], login.restarts()[survivor]) == (1, 0)
     assert alice.run("srun", "--gres=gpu:2", "-w", login.name, "hostname").stdout == f"{login.name}\n"
     assert other.state() != "down"
+
+
+def test_a_job_that_starts_after_the_reboot_outlives_slurmds_new_registration(joined):
+    login, alice = joined.login, joined.alice
+    dead = alice.submit("echo up; sleep 900", "--gres=gpu:1", "--no-requeue", "-w", login.name)
+    until(lambda: login.said(dead), "it runs", every=0.3)
+    login.run("bash", "-c", f"{POWER_CUT}systemctl disable --now divvy-slurm-sync")
+    until(lambda: login.jobs(), "slurmctld answers", every=0.3)
+    work = "echo up; until [ -e go ]; do sleep 0.2; done; srun echo step"
+    new = alice.submit(work, "--gres=gpu:1", "-w", login.name)
+    until(lambda: login.said(new), "the new job runs", every=0.3)
+    login.run("sh", "-c", 'nsenter --time -t "$(cat /run/slurmd.main)" systemctl restart divvy-slurm-sync')
+    until(lambda: "registers again" in (login.dir / "log/divvy-slurm-sync.log").read_text(), "sync acts", every=1)
+    until(lambda: dead not in running(joined), "the dead job ends", every=1)
+    (alice.home / "go").touch()
+    until(lambda: login.jobs()[new] == "COMPLETED", "the new job completes", every=0.3)
+    assert login.said(new) == "up\nstep\n" and not advice(login)
 
 
 def start(cluster, name, launcher, on):
