@@ -322,16 +322,19 @@ find_members() {
     done
 }
 
+# A login that fails is not tried again: sshd and fail2ban lock an address out after a few failures.
 check_all() {
-    local i
+    local i all_reached=true
     check_controller | sed "s/^[^ ]/$controller: &/"
     for i in "${!nodes[@]}"; do
-        {
-            on "${hosts[i]}" check_server "${nodes[i]}" || echo "root cannot log in with SSH without a password"
-            check_clock "${hosts[i]}" 2>/dev/null
-        } | sed "s/^[^ ]/${nodes[i]}: &/"
+        if on "${hosts[i]}" check_server "${nodes[i]}" | sed "s/^[^ ]/${nodes[i]}: &/"; then
+            check_clock "${hosts[i]}" 2>/dev/null | sed "s/^/${nodes[i]}: /"
+        else
+            echo "${nodes[i]}: root cannot log in with SSH without a password"
+            all_reached=false
+        fi
     done
-    check_connections 3>&2 2>/dev/null
+    ! $all_reached || check_connections 3>&2 2>/dev/null
 }
 
 # ---- changes: each can be repeated, and a record precedes what it records ----
