@@ -191,19 +191,6 @@ def test_not_repeated():
     assert (status, last(said)) == (1, "2 passed, 1 failed, 0 skipped")
 
 
-def test_files_with_a_real_slurm_run_one_at_a_time(check):
-    alone = '''
-def test_alone():
-    import time
-    cgroup = pathlib.Path(__file__).with_name("cgroup")
-    cgroup.mkdir()
-    time.sleep(0.5)
-    cgroup.rmdir()
-'''
-    status, said = check("pool stories none tests", **{"slurm/test_one": alone, "slurm/test_two": alone})
-    assert (status, last(said)) == (0, "2 passed, 0 failed, 0 skipped")
-
-
 def test_every_slow_file_exists():
     names = re.findall(r"^[^#\n].*", (ROOT / "tests/slow-files").read_text(), re.M)
     assert names and [name for name in names if not (ROOT / "tests" / name).exists()] == []

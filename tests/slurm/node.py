@@ -8,6 +8,7 @@ DIVVY_SLURM_ROOT names another root, with another release of Slurm in it.
 import collections
 import contextlib
 import errno
+import fcntl
 import json
 import os
 import pathlib
@@ -118,12 +119,17 @@ class Place:
             (folder / "hosts").write_text(HOSTS)
         self.first: "subprocess.Popen[bytes] | None" = None
         self.sync: "subprocess.Popen[bytes] | None" = None
+        self.name_lock = contextlib.ExitStack()
         self.pid = 0
         self.jobs_wait = True  # False: as a site that was set up before busy=wait existed
         self.started: "dict[str, tuple[object, ...]]" = {}
 
     def enter(self, beside: "Place | None" = None, divvy: bool = True) -> None:
         """Its name spaces; `beside` another place it has the network of that one."""
+        if self.name == "node1":  # Slurm names its cgroups after the node, so concurrent tests take turns
+            cgroups = os.open("/sys/fs/cgroup", os.O_RDONLY)
+            self.name_lock.callback(os.close, cgroups)
+            fcntl.flock(cgroups, fcntl.LOCK_EX)
         net = ["nsenter", f"--net=/proc/{beside.pid}/ns/net"] if beside else []
         folder = self.dir.parent
         binds = [harness.BUILD, harness.SOURCE, folder, *([self.box.folder] if self.box else [])]
@@ -241,10 +247,11 @@ class Place:
     def clean(self) -> None:
         """What killed steps leave behind; cgroups are the machine's."""
         top = pathlib.Path("/sys/fs/cgroup")
-        for folder in (*top.glob(f"*/slurm_{self.name}"), *top.glob(f"system.slice/{self.name}_slurmstepd.scope")):
-            groups = [group for group in sorted(folder.rglob("*/"), reverse=True) if group.is_dir()]
-            for group in (*groups, folder):
-                harness.until(lambda: removed(group), f"{group} is empty")
+        with self.name_lock:
+            for folder in (*top.glob(f"*/slurm_{self.name}"), *top.glob(f"system.slice/{self.name}_slurmstepd.scope")):
+                groups = [group for group in sorted(folder.rglob("*/"), reverse=True) if group.is_dir()]
+                for group in (*groups, folder):
+                    harness.until(lambda: removed(group), f"{group} is empty")
 
 
 class Node(Place):
@@ -313,5 +320,5 @@ class Site:
     def down(self) -> None:
         for place in (*self.nodes, self.control):
             place.down()
-        for place in self.nodes:
+        for place in reversed(self.nodes):  # node1 has the lock
             place.clean()

@@ -7,14 +7,14 @@ from node import BASICS, CGROUP_CONF, PARTITION, Place, install_plugin, require_
 from probe import PROBE, capabilities, finished, gpus, seen
 
 FILES = {
-    "slurm.conf": f"""{BASICS}SlurmctldHost=node2
+    "slurm.conf": f"""{BASICS}SlurmctldHost=node1
 SelectType=select/cons_tres
 TaskPlugin=task/cgroup
 ProctrackType=proctrack/cgroup
 GresTypes=gpu
 KillWait=600
-NodeName=node2 CPUs=32 RealMemory=10000 Gres=gpu:a100:2
-{PARTITION}node2
+NodeName=node1 CPUs=32 RealMemory=10000 Gres=gpu:a100:2
+{PARTITION}node1
 """,
     "gres.conf": "Name=gpu Type=a100 File=/dev/nvidia[0-1]\n",
     "cgroup.conf": CGROUP_CONF}
@@ -28,7 +28,7 @@ def site(box):
     box.machine.up("a100-80gb:2")
     box.divvy.start().run("pool", "gpu0", "slurm")
     box.divvy.run("mode", "gpu0", "auto")
-    node = Place(box.folder / "slurm", "node2", box)
+    node = Place(box.folder / "slurm", "node1", box)
     for name, text in FILES.items():
         (node.dir / "etc" / name).write_text(text)
     try:
@@ -65,7 +65,7 @@ def test_after_an_upgrade_the_node_is_drained_until_the_patch_selects_the_new_pl
     for file in (site.dir / "etc").glob("*plug*.conf"):
         rewrite(file, file.read_text().replace(site.plugin.parent.name, "21.08"))
     wait_for_state(site, "idle+drain")
-    assert "Reason=divvy: plugin unavailable" in site.run("scontrol", "show", "node", "node2").stdout
+    assert "Reason=divvy: plugin unavailable" in site.run("scontrol", "show", "node", "node1").stdout
     check = site.run("divvy", "--json", "slurm", "check", check=False)
     assert check.returncode == 10 and "plugin_not_loaded" in check.stdout
     job = site.submit(PROBE, "--gres=gpu:a100:1")
@@ -80,7 +80,7 @@ def test_a_machine_without_the_plugin_prints_nothing(site):
     apply_patch(site)
     site.run("rm", "-r", site.plugin.parent)
     start(site)
-    assert finished(site, site.submit("srun hostname")) == "node2\n"
+    assert finished(site, site.submit("srun hostname")) == "node1\n"
     site.run("divvy", "slurm", "sync", "--once")
     assert site.state() == "idle+drain", "a node that offers slices does need it"
 
@@ -91,18 +91,18 @@ def test_a_configless_node_loads_the_plugin_or_prints_nothing(site):
         FILES["slurm.conf"] + "SlurmctldParameters=enable_configless\nNodeName=cpu State=FUTURE\n")
     site.run("sh", "-ec", f"mkdir {controller}; mv /etc/slurm/* {controller}")
     site.start("slurmctld", "-f", f"{controller}/slurm.conf")
-    site.start("slurmd", "--conf-server", "node2")
+    site.start("slurmd", "--conf-server", "node1")
     wait_for_state(site, "idle")
     site.run("sh", "-ec", f"divvy slurm conf --diff --dir {controller} | patch -d {controller} -p1; "
                           f"find {controller} -name divvy-plugin.conf -exec cp {{}} /etc/slurm ';'")
     site.end("slurmd")
     site.restart("slurmctld")
-    site.start("slurmd", "--conf-server", "node2")
+    site.start("slurmd", "--conf-server", "node1")
     wait_for_state(site, "idle")
     assert "MIG 2g.20gb" in site.run("srun", "--slice=2g.20gb", "divvy-probe").stdout
     site.run("divvy", "slurm", "check")
     site.run("rm", "-r", site.plugin.parent)
-    assert finished(site, site.submit("srun hostname")) == "node2\n"
+    assert finished(site, site.submit("srun hostname")) == "node1\n"
 
 
 @pytest.mark.parametrize("gpu", ["gpu", "gpu:a100"])
@@ -113,7 +113,7 @@ def test_a_sync_before_slurmd_restarts_does_not_bring_back_the_old_gpus(site, gp
         for name, text in FILES.items():
             (site.dir / "etc" / name).write_text(text.replace(":a100", "").replace(" Type=a100", ""))
     start(site)
-    site.run("scontrol", "update", "nodename=node2", "state=drain", "reason=divvy")
+    site.run("scontrol", "update", "nodename=node1", "state=drain", "reason=divvy")
     apply_patch(site)
     if typed:
         site.restart("slurmctld")
@@ -126,11 +126,11 @@ def test_a_sync_before_slurmd_restarts_does_not_bring_back_the_old_gpus(site, gp
     site.start("slurmd")
 
     def resumed():
-        site.run("scontrol", "update", "nodename=node2", "state=resume", check=False)
+        site.run("scontrol", "update", "nodename=node1", "state=resume", check=False)
         return site.state() == "idle"
 
     until(resumed, "the node is in service", every=0.5)
-    assert site.run("divvy", "slurm", "sync", "--once").stdout.startswith(f"node2  {gpu}:1,unit:mem:8,")
+    assert site.run("divvy", "slurm", "sync", "--once").stdout.startswith(f"node1  {gpu}:1,unit:mem:8,")
     site.restart("slurmd")
     output = finished(site, site.submit(PROBE, f"--gres={gpu}:1"))
     assert gpus(seen(output)[1]) == ["nvidia1"]
