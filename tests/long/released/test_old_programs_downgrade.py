@@ -113,6 +113,7 @@ def test_a_personal_queue_goes_back_as_its_guide_says(box):
     running = work.start("running", "--gpus", "1")
     waiting = work.submit("waiting", "--gpus", "1")
     install(divvy, harness.PROGRAMS)
+    divvy.run("stop")  # as the guide says for an installation in another environment
     divvy.run("start")
     newer = work.start("newer")
 
