@@ -34,3 +34,18 @@ def changed(source, later_source):
     """Returns the names of the tests that the later version does not have in the same form."""
     ours, theirs = definitions(source), definitions(later_source)
     return [name for name in ours if name.startswith("test_") and closure(name, ours) != closure(name, theirs)]
+
+
+def redefines(source, later_source):
+    """Whether the later version has changed a function, method or constant that both have."""
+    def code(nodes):
+        return {ast.dump(part) for node in nodes for part in (node.body if isinstance(node, ast.ClassDef) else [node])}
+
+    ours, theirs = definitions(source), definitions(later_source)
+    return any(code(ours[name]) - code(theirs[name]) for name in ours.keys() & theirs.keys())
+
+
+def imports(source):
+    nodes = list(ast.walk(ast.parse(source)))
+    return ({alias.name for node in nodes if isinstance(node, ast.Import) for alias in node.names}
+            | {node.module for node in nodes if isinstance(node, ast.ImportFrom)})

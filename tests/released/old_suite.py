@@ -3,25 +3,29 @@
 FILE is a name such as test_api. The release's tree, the logs and the results are kept in
 build/long/released-e2e-COMMIT. Tests with an unexplained failure are repeated once, alone,
 because the releases' tests have timeouts that a busy machine exceeds. A test that is unchanged in
-HEAD runs only with scripts/check.
+HEAD, as are the modules of tests/lib that it imports, runs only with scripts/check.
 
   --failed   only repeat those tests
   --report   run nothing, and evaluate the results of the last run
 
-tests/released/COMMIT/e2e.yaml must explain every failure. Each of its entries has:
+tests/released/COMMIT/e2e.yaml must explain every failure, and every skip that tests/skip-reasons
+does not always allow. Each of its entries has:
 
   class     wording, added (a new key, column, subcommand or option), corrected (the release's
             result was wrong) or internals (the test depends on something that was not released)
   cause     what differs, and why that breaks no released interface
   sites     the checks that fail, by file; keep_going.py explains how they are numbered
   replace   [FILE, OLD, NEW]: changes a text in the test, where a failure would hide what follows
+  skips     regular expressions for the start of the reasons
 """
 import argparse
 import collections
 import concurrent.futures
+import functools
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -43,11 +47,13 @@ class Suite:
         self.dir = SOURCE / f"build/long/released-e2e-{commit}"
         self.tree, self.results = self.dir / "tree", self.dir / "results"
         self.listed, self.replacements = {}, []
+        self.skips = re.findall(r"^always +(.+)$", (SOURCE / "tests/skip-reasons").read_text(), re.MULTILINE)
         for group in yaml.safe_load((HERE / commit / "e2e.yaml").read_text()) or []:
             assert group["class"] in CLASSES and group["cause"], group
             self.listed.update({(name, site): group["class"]
                                 for name, sites in group.get("sites", {}).items() for site in sites.split()})
             self.replacements += group.get("replace", [])
+            self.skips += group.get("skips", [])
 
     def prepare(self):
         """Unpacks the release, and makes a build directory with the current programs and test libraries."""
@@ -79,11 +85,26 @@ class Suite:
         files = sorted((self.tree / "tests/e2e").rglob("test_*.py"), key=lambda path: -path.stat().st_size)
         return [path.stem for path in files]
 
+    def versions(self, file):
+        """Returns the text of a file below tests/ in the release and in HEAD."""
+        return [subprocess.run(["git", "-C", SOURCE, "show", f"{commit}:tests/{file}"], capture_output=True).stdout
+                for commit in (self.commit, "HEAD")]
+
+    @functools.cached_property
+    def changed_libraries(self):
+        """The modules of tests/lib that HEAD has changed, and those that import them."""
+        texts = {path.stem: self.versions(f"lib/{path.name}") for path in (self.tree / "tests/lib").glob("*.py")}
+        found, more = set(), {name for name, both in texts.items() if changed_tests.redefines(*both)}
+        while more:
+            found |= more
+            more = {name for name, (ours, _) in texts.items() if changed_tests.imports(ours) & more} - found
+        return found
+
     def own_tests(self, name):
-        """Returns the tests of a file that HEAD has changed or removed."""
-        ours, theirs = (
-            subprocess.run(["git", "-C", SOURCE, "show", f"{commit}:tests/{self.file(name)}"], capture_output=True).stdout
-            for commit in (self.commit, "HEAD"))
+        """Returns the tests of a file that HEAD has changed or removed, or all if it has changed their library."""
+        ours, theirs = self.versions(self.file(name))
+        if changed_tests.imports(ours) & self.changed_libraries:
+            theirs = ""
         text = (self.tree / "tests" / self.file(name)).read_text()  # `replace` renames the tests of a removed rule
         return [f"{self.file(name)}::{test}" for test in changed_tests.changed(ours, theirs) if f"def {test}(" in text]
 
@@ -132,7 +153,9 @@ class Suite:
                 counts["unlisted"] += 1
             for r in records:
                 if r["kind"] == "skip":
-                    print(f"skip {r['test']}: {r['text']}")
+                    allowed = any(re.match(reason, r["text"].removeprefix("Skipped: ")) for reason in self.skips)
+                    print(f"{'skip' if allowed else 'FAIL: skip'} {r['test']}: {r['text']}")
+                    counts["unlisted"] += not allowed
                 elif r["site"]:
                     failed.add((name, r["site"]))
             for r in self.unlisted(name):
