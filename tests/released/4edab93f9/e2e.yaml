@@ -53,3 +53,8 @@
 - class: internals
   cause: The tests with a real Docker daemon have moved unchanged to tests/long/programs, whose stage provides the daemon.
   skips: [needs dockerd]
+
+- class: added
+  cause: For fair turns, the endpoint asks a server for its capacity. The tests' server took these requests for a client's.
+  replace:
+    - [endpoint_program, 'startswith(b"GET /v1/models HTTP/1.0")', 'startswith(tuple(b"GET /%s HTTP/1.0" % path for path in (b"v1/models", b"props", b"metrics", b"v1/loads")))']
