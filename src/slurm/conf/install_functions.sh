@@ -460,6 +460,11 @@ join() { # "GPU..." "INDEX,...": the GPUs to give to Slurm, and the plain GPUs
 
 node_answers() { sinfo -h -n "$1" -o %T | grep -qxE 'idle|mixed|allocated|completing|drained|draining|reserved|planned|maint'; }
 
+# Slurm drains a node whose old slurmd has answered the new slurmctld, and never resumes it.
+resume_if_recounted() { # NODE, which has registered with the new files
+    [[ $(sinfo -h -n "$1" -t drain -o %E) != gres/* ]] || scontrol update "nodename=$1" state=resume
+}
+
 stop() { fail "$1 failed. Correct the cause, and run this script again."; }
 
 main() {
@@ -500,6 +505,7 @@ main() {
     switch_commands || stop "Setting 'cluster: slurm' on $controller"
     for i in "${!nodes[@]}"; do
         wait_until "${nodes[i]} is not in service; run divvy slurm check there" node_answers "${nodes[i]}"
+        resume_if_recounted "${nodes[i]}" || status=1
         echo "divvy slurm check on ${nodes[i]}:"
         on "${hosts[i]}" divvy slurm check || status=1
     done

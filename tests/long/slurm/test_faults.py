@@ -5,7 +5,7 @@ import json
 import pytest
 
 import harness
-from cluster import Cluster
+from cluster import PREFIX, Cluster
 from harness import until
 from lab import Lab
 
@@ -28,6 +28,12 @@ kill -KILL "$(cat /run/slurmd.main)" "$(cat /run/divvy-slurm-sync.main)" $(pgrep
 sleep 2
 unshare --time --boottime=-"$(cut -d. -f1 /proc/uptime)" --fork sh -c '
     for unit in slurmd divvy-slurm-sync; do systemctl restart $unit; done'
+"""
+
+# The node's turn comes late, as in a large cluster: its old slurmd answers the new slurmctld first.
+LATE_RESTART = f"""#!/bin/sh
+[ "$*" != "restart slurmd" ] || until scontrol show node "$(hostname)" | grep -q DRAIN; do sleep 0.5; done
+exec {PREFIX}/bin/prompt-systemctl "$@"
 """
 
 
@@ -247,8 +253,13 @@ def test_new_files_are_accepted_after_a_change_of_the_division(joined):
     other.divvy.run("mode", "gpu1", "shared")
     diff = "cd $(mktemp -d) && tar -x && divvy slurm conf --diff --all-requests --dir ."
     login.run("bash", "-ec", f"cd /run/root/slurm; tar -c . | ssh {other.name} '{diff}' | patch -p1")
+    systemctl, prompt = f"{PREFIX}/bin/systemctl", f"{PREFIX}/bin/prompt-systemctl"
+    other.run("mv", systemctl, prompt)
+    other.run("sh", "-ec", 'echo "$0" >"$1"; chmod +x "$1"', LATE_RESTART, systemctl)
     done = install(joined)
     assert done.returncode == 0, done.stdout + done.stderr
+    assert login.state(other.name) == "idle"
+    other.run("mv", prompt, systemctl)
     other.divvy.run("pool", "gpu0", "queue")
     login.run("mv", "/run/root/slurm", "/run/root/old")
     generate(joined)
