@@ -1,4 +1,4 @@
-"""TensorFlow and JAX with 5 GiB of tensors complete with --gpu-mem 7G, and do not harm another user's 16G."""
+"""TensorFlow and JAX with 5 GiB of tensors complete at the sizes of the guide, and do not harm another user's 16G."""
 
 import pytest
 
@@ -25,37 +25,42 @@ def gibibytes_held(box):
     return [process["memory_bytes"] >> 30 for process in box.machine.status()["cards"][0]["processes"]]
 
 
+def wait_for_tensors(box, job):
+    until(
+        lambda: (box.folder / "allocated").exists() or box.divvy.show(job)["state"] in ("failed", "oom"),
+        "it has its tensors",
+        patience=PATIENCE_SECONDS,
+        every=0.5,
+    )
+
+
 @pytest.mark.root
 @pytest.mark.parametrize(
-    "framework, variables, runs",
-    [("tensorflow", [], 2), ("jax", [], 1), ("jax", ["--env", "XLA_PYTHON_CLIENT_PREALLOCATE=false"], 2)],
+    "framework, variables, doubles",
+    [("tensorflow", [], True), ("jax", [], False), ("jax", ["--env", "XLA_PYTHON_CLIENT_PREALLOCATE=false"], True)],
     ids=["tensorflow", "jax", "jax-growing"],
 )
-def test_it_completes_and_its_neighbor_is_unharmed(box, request, framework, variables, runs):
-    """A pool that grows by doubling exceeds the share, so its job completes in the second run."""
+def test_it_completes_and_its_neighbor_is_unharmed(box, request, framework, variables, doubles):
+    """A pool that grows by doubling exceeds 7G and is stopped. It fits in twice its tensors plus 1G."""
     python = request.getfixturevalue("tensorflow_python" if framework == "tensorflow" else "python")
     divvy, log, release = start_server(box), box.folder / "log", box.folder / "release"
     neighbor = divvy.submit("--gpu-mem", "16G", "-o", "/dev/null", "--", "sh", "-c", NEIGHBOR, release, user=OTHER_USER)
     until(lambda: 14 in gibibytes_held(box), "the neighbor has its memory")
     options = ["--gpu-mem", "7G", "-o", log, "--env", "JAX_SKIP_CUDA_CONSTRAINTS_CHECK=1", *variables]
     job = divvy.submit(*options, "--", *python, PROGRAM, framework, cwd=box.folder)
-    divvy.wait_state(job, "running")
-
-    def first_run_has_ended():
-        return divvy.show(job)["state"] not in ("running", "ending")
-
-    until(
-        lambda: (box.folder / "allocated").exists() or first_run_has_ended(),
-        "it has its tensors",
-        patience=PATIENCE_SECONDS,
-    )
-    if runs == 1:
+    if doubles:
+        assert divvy.wait(job, patience=PATIENCE_SECONDS)["state"] == "oom", log.read_text()
+        assert "request more with --gpu-mem" in log.read_text() and 14 in gibibytes_held(box)
+        (box.folder / "allocated").unlink(missing_ok=True)
+        job = divvy.submit("--again", job, "--gpu-mem", "11G", cwd=box.folder)
+        release.touch()
+        wait_for_tensors(box, job)
+        assert gibibytes_held(box) == [8], log.read_text()
+    else:
+        wait_for_tensors(box, job)
         assert sorted(gibibytes_held(box)) == [5, 14], log.read_text()
-        (box.folder / "end").touch()
-    until(first_run_has_ended, "its first run ends", patience=PATIENCE_SECONDS, every=0.5)
-    assert 14 in gibibytes_held(box)
+        release.touch()
     (box.folder / "end").touch()
-    release.touch()
     ends = [divvy.wait(one, patience=PATIENCE_SECONDS) for one in (neighbor, job)]
-    assert [(end["state"], end["attempt"]) for end in ends] == [("completed", 1), ("completed", runs)], log.read_text()
+    assert [(end["state"], end["attempt"]) for end in ends] == [("completed", 1)] * 2, log.read_text()
     assert "finished with 5 GiB" in log.read_text()
