@@ -16,8 +16,9 @@ bool start_check_applies(const struct jobdir_spec *s);
 /* Each of the following waits for at most TASK_SETUP_US. A failure sets a->later or a->stop. */
 
 /*
- * Tries the directory in a child outside the job, unless the claim of its output does so early
- * enough. A task that hung there might be impossible to kill, and would keep the job's GPUs.
+ * Tries the directory in a child outside the job. A task that hung there might be impossible to kill,
+ * and would keep the job's GPUs. The child is spared if the claim of the output does the same early
+ * enough, or if the directory and the output are known to be on the root file system.
  */
 int start_check_directory(struct attempt *a, struct err *e);
 /* Claims the default names of the output (output_claim). `s` is a->spec. */

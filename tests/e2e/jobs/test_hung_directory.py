@@ -98,10 +98,19 @@ def test_directories_are_tried_in_turn_and_one_at_a_time(box):
     site.complete(second + 1, second, first + 1, without_gpu)
 
 
-@pytest.mark.parametrize("options", [(), ("--output", "log")])
-def test_a_try_that_cannot_be_killed_keeps_no_gpu(box, options):
+@pytest.mark.parametrize(
+    "directory, options",
+    [
+        ("nas", ()),
+        ("nas", ("--output", "log")),
+        ("local", ("--output", "../nas/log")),
+        ("local", ("--output", "log", "--error", "link/errors")),
+    ],
+)
+def test_a_try_that_cannot_be_killed_keeps_no_gpu(box, directory, options):
     site = Site(box)
-    hung, colleague = site.submit(ANNA, site.nas, *options), site.submit(BEN, site.local)
+    (site.local / "link").symlink_to(site.nas)
+    hung, colleague = site.submit(ANNA, box.folder / directory, *options), site.submit(BEN, site.local)
     with failing_mounts.hung_beyond_sigkill(site.nas):
         site.open()
         site.time_out(hung)
