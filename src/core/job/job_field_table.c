@@ -368,10 +368,11 @@ bool job_field_is_batch_only(const char *key)
     return t && t->where & BATCH_ONLY;
 }
 
+/* Runs for each key of each row that is read, so the first letter spares most comparisons. */
 bool job_field_is_stored(const char *key)
 {
     for (const struct job_field *t = table; t < table + FIELDS; t++)
-        if (t->where & STORED && text_same(t->key, key))
+        if (t->where & STORED && t->key[0] == key[0] && text_same(t->key, key))
             return true;
     return false;
 }
