@@ -19,6 +19,7 @@
 #include "host/cgroup/env_tracking.h"
 #include "host/driver/gpu_openers.h"
 #include "host/jobdir/jobdir.h"
+#include "lib/host.h"
 
 static pid_t hung;
 static int hung_reads; /* by the test's own process, which would never have returned */
@@ -68,12 +69,11 @@ static int wait_for_kill(void *arg)
 }
 
 /* The caller of CLONE_VFORK waits in state D, as one does that waits for a file server. */
-static int block_a_process(void **state)
+static void block_a_process(void)
 {
     static _Alignas(16) char stack[1 << 16];
     struct proc_stat st = { .uninterruptible = false };
-    (void)state;
-    hung_reads = 0;
+    host_require(!getenv("DIVVY_TEST_EMULATOR"), "a vfork that blocks its caller");
     hung = fork();
     if (hung == 0) {
         (void)setpgid(0, 0);
@@ -82,12 +82,14 @@ static int block_a_process(void **state)
     }
     while (proc_stat_of(hung, &st) && !st.exiting && !st.uninterruptible)
         (void)usleep(1000);
-    return st.uninterruptible ? 0 : -1;
+    assert_true(st.uninterruptible);
 }
 
 static int end_it(void **state)
 {
     (void)state;
+    if (hung <= 0)
+        return 0;
     (void)kill(-hung, SIGKILL);
     (void)kill(hung, SIGKILL);
     return waitpid(hung, NULL, 0) == hung ? 0 : -1;
@@ -98,6 +100,7 @@ static void looking_at_processes_does_not_hang(void **state)
     (void)state;
     struct process_origin o;
     char attempt[32];
+    block_a_process();
     assert_false(process_origin_read(hung, jobdir_start_ticks(hung), NULL, &o));
     assert_int_equal(hung_reads, 0);
     opener_attempt_id(hung, NULL, attempt, sizeof attempt);
@@ -109,8 +112,7 @@ static void looking_at_processes_does_not_hang(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(looking_at_processes_does_not_hang, block_a_process,
-                                        end_it),
+        cmocka_unit_test_teardown(looking_at_processes_does_not_hang, end_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
