@@ -118,4 +118,5 @@ def test_kubernetes_is_checked_if_it_has_a_gpu(box, divvy):
     assert doctor(box, env=env)["findings"] == []
     divvy.run("pool", "gpu0", "kubernetes")
     alone = json.loads(divvy.run("--json", "kubernetes", "check", "--kubelet", kubelet, env=env, check=False).stdout)
-    assert "two-managers" in ids(alone) <= ids(doctor(box, env=env))
+    # The finding no-plugin depends on whether another test runs a plugin just then.
+    assert {"cdi-off", "no-cdi-file", "two-managers"} <= ids(alone) & ids(doctor(box, env=env))
