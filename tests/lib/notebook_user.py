@@ -5,8 +5,10 @@ tests/peers/test_notebooks.py runs it as an ordinary user, after installing the 
 import json
 import os
 import pathlib
+import random
 import re
 import signal
+import socket
 import stat
 import subprocess
 import sys
@@ -33,9 +35,24 @@ def until(true):
         time.sleep(0.1)
 
 
+def unused_ports():
+    """Below the ephemeral range. Jupyter picks there, and another test may take the port before the kernel binds it."""
+    for port in random.sample(range(10300, 11300), 1000):
+        with socket.socket() as probe:
+            try:
+                probe.bind(("127.0.0.1", port))
+            except OSError:
+                continue
+        yield port
+
+
+PORTS = unused_ports()
+
+
 class Notebook:
     def __init__(self, kernel="gpu", **settings):
-        self.manager = KernelManager(kernel_name=kernel, **settings)
+        settings.update({f"{name}_port": next(PORTS) for name in ("shell", "iopub", "stdin", "control", "hb")})
+        self.manager = KernelManager(kernel_name=kernel, cache_ports=False, **settings)
         self.manager.start_kernel()
         self.client = self.manager.client()
         self.client.start_channels()
