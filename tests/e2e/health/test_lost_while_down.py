@@ -12,8 +12,6 @@ def test_the_xid_is_recorded_and_stays_cleared(box):
         return [event["number"] for event in gpu1()["events"]]
     divvy.configure("cards: {default: {pool: queue, mode: whole}}\n")
     divvy.start()
-    machine.sim("fault", "gpu1", "xid:31")  # so that a position in the kernel log is saved
-    harness.until(lambda: 31 in xids(), "the first XID is recorded")
     divvy.kill()
     machine.sim("fault", "gpu1", "xid:79")
     divvy.start()

@@ -143,7 +143,6 @@ def reported_without_a_kernel_log(box, gpus):
     box.machine.up(gpus, "--with", "faithful", "--with", "holders")
     log = box.machine.folder / "root/dev/kmsg"
     log.unlink()
-    log.symlink_to("/dev/null")
     odd_nvml.install(box)
     nvml(box, "mode", 0, 1)
     nvml(box, "create", 0, *THREE_G)
@@ -153,6 +152,7 @@ def reported_without_a_kernel_log(box, gpus):
         lambda: divvy.json("gpus")["cards"][1]["signs"].get("unreported") is False,
         "divvyd has subscribed to events",
     )
+    log.symlink_to("/dev/null")  # the simulator writes there
     return divvy
 
 

@@ -248,6 +248,18 @@ static void check_recovered_gpus(struct server *s, const struct snapshot *snap)
     s->healthy = healthy;
 }
 
+/* If the log is missing or unreadable, only NVML events are used. */
+static void open_log(struct server *s)
+{
+    struct err e = ERR_INIT;
+    if (!s->d)
+        return;
+    if (s->log.fd < 0)
+        /* the error is in `e` */
+        (void)kernel_log_open(&s->log, s->d->driver_root, s->log.read, &e);
+    memcpy(s->log_trouble, e.text, sizeof s->log_trouble);
+}
+
 static void send_snapshot(struct server *s, uint64_t seq, const struct driver_skip *skip, size_t n)
 {
     struct err e = ERR_INIT;
@@ -261,6 +273,8 @@ static void send_snapshot(struct server *s, uint64_t seq, const struct driver_sk
     if (code == 0)
         code = driver_snapshot(s->d, skip, n, &snap, &e);
     release_if_needed(s);
+    if (s->every_ms)
+        open_log(s); /* before the GPUs are in use, because opening may skip all records */
     send_message(s, message("begin", seq));
     check_recovered_gpus(s, &snap);
     for (size_t i = 0; i < snap.gpu_count && !s->gone; i++) {
@@ -386,18 +400,6 @@ static int serve_request(struct server *s, json_t *request, struct err *e)
     return 0;
 }
 
-/* If the log is missing or unreadable, only NVML events are used. */
-static void open_log(struct server *s)
-{
-    struct err e = ERR_INIT;
-    if (!s->d)
-        return;
-    if (s->log.fd < 0)
-        /* the error is in `e` */
-        (void)kernel_log_open(&s->log, s->d->driver_root, s->log.read, &e);
-    memcpy(s->log_trouble, e.text, sizeof s->log_trouble);
-}
-
 static void poll_events(struct server *s)
 {
     if (s->d && s->subscribe_again) {
@@ -431,7 +433,6 @@ static void watch(struct server *s)
         s->next_boot_us = now + (int64_t)s->every_ms * 1000;
         s->events_none = false; /* retry a failed subscription at this interval */
         send_snapshot(s, s->watch_seq, s->watch_skip, s->watch_skip_count);
-        open_log(s);
     }
     poll_events(s);
 }

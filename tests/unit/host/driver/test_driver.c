@@ -656,6 +656,8 @@ static void test_a_watching_child_sends_events(void **state)
     assert_int_equal(driver_child_request_watch(c, 100, NULL, 0, NULL, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
     assert_int_equal(r.kind, DRIVER_REPLY_SNAPSHOT);
+    const char *trouble;
+    assert_true(driver_child_log_position(c, &trouble) > 0); /* no later fault is skipped */
     driver_reply_done(&r);
     assert_int_equal(answer(c, &r, &e), 1); /* by now it has subscribed */
     driver_reply_done(&r);
