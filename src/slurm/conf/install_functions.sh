@@ -460,15 +460,21 @@ join() { # "GPU..." "INDEX,...": the GPUs to give to Slurm, and the plain GPUs
 
 node_answers() { sinfo -h -n "$1" -o %T | grep -qxE 'idle|mixed|allocated|completing|drained|draining|reserved|planned|maint'; }
 
+undrained_nodes() {
+    [ -e $records/accounts ] && scontrol ping >/dev/null 2>&1 || return 0
+    sinfo -hN -o '%N %T' | grep -v ' drain' | cut -d' ' -f1
+}
+
 # Slurm drains a node whose old slurmd has answered the new slurmctld, and never resumes it.
 resume_if_recounted() { # NODE, which has registered with the new files
-    [[ $(sinfo -h -n "$1" -t drain -o %E) != gres/* ]] || scontrol update "nodename=$1" state=resume
+    [[ $(sinfo -h -n "$1" -t drain -o %E) = gres/* ]] || return 0
+    scontrol update "nodename=$1" state=resume && echo "$1 was resumed; Slurm had drained it while its GPUs changed."
 }
 
 stop() { fail "$1 failed. Correct the cause, and run this script again."; }
 
 main() {
-    local i file problems hosts=() status=0
+    local i file problems undrained hosts=() status=0
     [ $# = 0 ] || fail "this script takes no arguments"
     cd "$(dirname "$0")" || exit
     [ "$(id -u)@$(uname -n | cut -d. -f1)" = "0@$controller" ] || fail "run this script as root on $controller"
@@ -489,6 +495,7 @@ main() {
     trap - EXIT
     [ -z "$problems" ] || fail "nothing was changed, because of these problems:"$'\n'"$problems"
     [ -e $records/accounts ] || sed -n 's/^# \(Not carried over\)/\1/p' accounts.sh
+    undrained=$(undrained_nodes)
 
     for i in "${!nodes[@]}"; do
         on "${hosts[i]}" hold_slurmd || stop "Disabling slurmd on ${nodes[i]}"
@@ -505,7 +512,7 @@ main() {
     switch_commands || stop "Setting 'cluster: slurm' on $controller"
     for i in "${!nodes[@]}"; do
         wait_until "${nodes[i]} is not in service; run divvy slurm check there" node_answers "${nodes[i]}"
-        resume_if_recounted "${nodes[i]}" || status=1
+        ! grep -qxF "${nodes[i]}" <<<"$undrained" || resume_if_recounted "${nodes[i]}" || status=1
         echo "divvy slurm check on ${nodes[i]}:"
         on "${hosts[i]}" divvy slurm check || status=1
     done

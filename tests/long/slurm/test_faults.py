@@ -256,9 +256,12 @@ def test_new_files_are_accepted_after_a_change_of_the_division(joined):
     systemctl, prompt = f"{PREFIX}/bin/systemctl", f"{PREFIX}/bin/prompt-systemctl"
     other.run("mv", systemctl, prompt)
     other.run("sh", "-ec", 'echo "$0" >"$1"; chmod +x "$1"', LATE_RESTART, systemctl)
+    login.run("scontrol", "update", f"nodename={login.name}", "state=drain", "reason=gres/gpu needs a new fan")
     done = install(joined)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert login.state(other.name) == "idle"
+    assert done.returncode == 0 and f"{other.name} was resumed" in done.stdout, done.stdout + done.stderr
+    until(lambda: login.state(other.name) == "idle", "the resumed node answers", every=0.5)
+    assert login.state(login.name) == "idle+drain"
+    login.run("scontrol", "update", f"nodename={login.name}", "state=resume")
     other.run("mv", prompt, systemctl)
     other.divvy.run("pool", "gpu0", "queue")
     login.run("mv", "/run/root/slurm", "/run/root/old")
