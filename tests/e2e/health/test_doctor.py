@@ -177,7 +177,8 @@ def test_a_healthy_server_of_each_board_has_nothing(box, board):
     (slurm / "slurm.conf").write_text(f"NodeName={socket.gethostname().split('.')[0]} Gres=gpu:2\n")
     (slurm / "gres.conf").write_text("AutoDetect=nvml\n")
     notes = ["gpu-memory-is-ram"] if board.startswith(("gh200", "gb200", "gb300")) else []
-    with running(box, "Xorg", "dockerd", "dcgm-exporter", "slurmd"):
+    slurmd = "slurmd-wlm" if BOARDS.index(board) % 2 else "slurmd"  # Debian's has both names
+    with running(box, "Xorg", "dockerd", "dcgm-exporter", slurmd):
         assert list(doctor(box)) == notes
         assert box.divvy.run("doctor", check=False).returncode == 0
         if os.getuid() == 0:
