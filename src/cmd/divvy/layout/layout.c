@@ -19,7 +19,7 @@ static const char doc[] =
     "Partition GPUs as described in a layout file; see layout(5).\v  check FILE    check that the "
     "layout is possible on the --gpu-model, or on\n                any known model; needs no "
     "hardware\n  plan FILE     show what would change, and who uses the GPUs\n  apply FILE    "
-    "change the GPUs, completely or not at all\n  export        print the current layout as a "
+    "change the GPUs; a failure is rolled back\n  export        print the current layout as a "
     "file\n  save [WHERE]  save it to a file, or under a name (default: boot)\n  restore [WHERE]  "
     "re-create the saved slices at the same positions\n  status        show the change in "
     "progress, and the layouts that GPUs keep\n  stop          cancel the change in progress and "
