@@ -442,10 +442,16 @@ void podman_stay_in_job(const char *program, char ***env)
     if (file_read(AT_FDCWD, pid_file, 32, &pid, NULL, NULL) < 0 ||
         !file_exists_under("/proc", pid)) {
         AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
-        const char *const cmd[] = {
-            "systemd-run", "--user",  "--wait", "--collect", "--property=KillMode=process",
-            program,       "unshare", "true",   NULL
-        };
+        /* Not --wait, which needs the user's D-Bus: many servers have none. */
+        const char *const cmd[] = { "systemd-run",
+                                    "--user",
+                                    "--service-type=oneshot",
+                                    "--collect",
+                                    "--property=KillMode=process",
+                                    program,
+                                    "unshare",
+                                    "true",
+                                    NULL };
         struct subprocess run = { .argv = (char *const *)(uintptr_t)cmd,
                                   .env = (char *[]){ variable, NULL },
                                   .limit_us = 2 * CLOCK_MINUTE };
