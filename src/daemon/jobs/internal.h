@@ -69,12 +69,13 @@ struct jobs {
     size_t active_count, active_alloc;
     struct job **todo; /* jobs with deferred actions */
     size_t todo_count, todo_alloc;
-    struct map retries;         /* id -> struct start_retry */
-    int64_t next_retry_wall_us; /* no delay in `retries` ends before this */
-    struct map outages;         /* uid -> struct outage */
-    struct map sweeps;          /* ID of a sweep with on_sweep_end -> struct sweep */
-    struct map hook_queues;     /* uid -> struct hook_queue */
-    struct map param_owners;    /* set of the users who have had parameters or a batch file */
+    struct map retries;           /* id -> struct start_retry */
+    int64_t next_retry_wall_us;   /* no delay in `retries` ends before this */
+    int64_t retries_tick_wall_us; /* the last start_retries_tick */
+    struct map outages;           /* uid -> struct outage */
+    struct map sweeps;            /* ID of a sweep with on_sweep_end -> struct sweep */
+    struct map hook_queues;       /* uid -> struct hook_queue */
+    struct map param_owners;      /* set of the users who have had parameters or a batch file */
     struct job_log log;
     struct readmission readmission;
     struct crash_watch crash_watch;

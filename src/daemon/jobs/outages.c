@@ -257,6 +257,17 @@ bool outages_on_state_change(const struct job *j)
     return changed;
 }
 
+void outages_make_due(struct daemon *d)
+{
+    struct outage *o;
+    struct directory *dir;
+    for (size_t i = 0; (o = map_next(&d->jobs->outages, &i));) {
+        o->next_wall_us = o->plain.resume_wall_us = o->containers.resume_wall_us = 0;
+        for (size_t k = 0; (dir = map_next(&o->directories, &k));)
+            dir->due_wall_us = 0;
+    }
+}
+
 bool outages_take_due(struct daemon *d, uid_t *ret)
 {
     struct outage *o;

@@ -28,6 +28,8 @@ bool outages_on_failed_try(const struct job *j, int64_t took_us);
 bool outages_on_state_change(const struct job *j);
 /* Forgets the user's outage, if there is one. */
 bool outages_end(struct daemon *d, uid_t uid);
+/* Makes every wait for a time end now; outages_take_due then returns its user. */
+void outages_make_due(struct daemon *d);
 /* Returns true and the next user for whom a wait is over. */
 bool outages_take_due(struct daemon *d, uid_t *ret);
 

@@ -152,11 +152,24 @@ static void end_delay(struct start_retry *r)
     update_delay(r->job);
 }
 
+/* Otherwise each delay would grow by the clock's step. */
+static void on_clock_set_back(struct daemon *d, int64_t now_wall_us)
+{
+    struct start_retry *r;
+    for (size_t i = 0; (r = map_next(&d->jobs->retries, &i));)
+        r->at_wall_us = MIN_OF(r->at_wall_us, now_wall_us);
+    d->jobs->next_retry_wall_us = now_wall_us;
+    outages_make_due(d);
+}
+
 void start_retries_tick(struct daemon *d)
 {
     struct jobs *all = d->jobs;
     struct start_retry *r;
     int64_t now_wall_us = clock_now().wall_us;
+    if (now_wall_us < all->retries_tick_wall_us)
+        on_clock_set_back(d, now_wall_us);
+    all->retries_tick_wall_us = now_wall_us;
     for (uid_t uid; outages_take_due(d, &uid);)
         update_delays_of(d, uid);
     if (now_wall_us < all->next_retry_wall_us)

@@ -95,6 +95,14 @@ def test_jobs_wait_for_their_directory_and_then_run(site):
     assert not site.findings()
 
 
+def test_a_clock_that_is_set_back_does_not_postpone_the_next_try(site):
+    site.advance(4 * 3600)
+    job = site.stuck("--gpus", "1", "--", "true")
+    site.mount()
+    site.advance(-4 * 3600)
+    assert site.divvy.wait(job)["state"] == "completed"
+
+
 @pytest.mark.slow
 @host.needs("other users")
 def test_nobodys_queue_is_emptied(site):
