@@ -109,6 +109,8 @@ def test_helm_takes_over_device_classes_that_were_applied_by_hand(site):
     values = yaml.safe_load((site.home / "values.yaml").read_text())
     values["dra"].update(yaml.safe_load(guide_block("deviceClasses"))["dra"])
     site.cluster.write("home/values.yaml", yaml.safe_dump(values))
+    edit = {"spec": {"selectors": [{"cel": {"expression": "device.driver == 'gpu.divvy'"}}]}}
+    site.cluster.kubectl("patch", "deviceclass", "divvy-gpu", "--type=merge", "-p", json.dumps(edit))
     before = whole_gpu_class()
     notes = site.follow("helm upgrade")
     assert whole_gpu_class() == before
