@@ -129,6 +129,17 @@ def test_cancelling_the_hung_jobs_ends_the_wait(box):
         site.complete(healthy)
 
 
+def test_a_clock_that_is_set_back_does_not_prolong_the_wait(box):
+    site = Site(box)
+    site.advance(4 * 3600)
+    hung, healthy = site.submit(ANNA, site.nas), site.submit(ANNA, site.local)
+    with failing_mounts.hung(site.nas):
+        site.open()
+        site.time_out(hung)
+    site.advance(-4 * 3600)
+    site.complete(hung, healthy)
+
+
 def test_an_operators_commands_do_not_hang_on_a_users_log(box):
     site = Site(box)
     site.open()
