@@ -462,7 +462,7 @@ node_answers() { sinfo -h -n "$1" -o %T | grep -qxE 'idle|mixed|allocated|comple
 
 undrained_nodes() {
     [ -e $records/accounts ] && scontrol ping >/dev/null 2>&1 || return 0
-    sinfo -hN -o '%N %T' | grep -v ' drain' | cut -d' ' -f1
+    sinfo -hN -o %N | grep -vxFf <(sinfo -hN -t drain -o %N) # %T can hide a drain, as behind "inval"
 }
 
 # Slurm drains a node whose old slurmd has answered the new slurmctld, and never resumes it.
