@@ -17,6 +17,7 @@ import time
 from jupyter_client import KernelManager
 
 PATIENCE = float(os.environ.get("DIVVY_TEST_PATIENCE", 30))
+KEPT_S = 30  # how long a job waits for the launcher after a restart
 PROBE = "import subprocess; print(subprocess.getoutput('divvy-probe --json --mem 1G'))"
 
 
@@ -28,8 +29,8 @@ def jobs():
     return {job["id"]: job["state"] for job in json.loads(divvy("queue", "--json"))["jobs"] if job["name"] == "gpu"}
 
 
-def until(true):
-    deadline = time.monotonic() + PATIENCE
+def until(true, delay=0):
+    deadline = time.monotonic() + delay + PATIENCE
     while not true():
         assert time.monotonic() < deadline, divvy("queue")
         time.sleep(0.1)
@@ -150,8 +151,8 @@ def restarting():
         assert "NameError" in notebook.run("x") and old not in jobs()
     assert pathlib.Path("exited").read_text() == "."
     notebook.manager.restart_kernel()
-    notebook.manager.shutdown_kernel()
-    until(lambda: not jobs())
+    notebook.manager.shutdown_kernel()  # this can kill the new launcher before it has taken over the old job
+    until(lambda: not jobs(), delay=KEPT_S)
 
 
 def private():

@@ -20,8 +20,8 @@ def lab(box, ipykernel):
         yield server
 
 
-def play(lab, story):
-    output = lab.shell(f"{ACTIVATE} python3 {lab.folder}/notebook_user.py {story}", "anna").stdout
+def play(lab, story, **more):
+    output = lab.shell(f"{ACTIVATE} python3 {lab.folder}/notebook_user.py {story}", "anna", **more).stdout
     print(output)
     return output
 
@@ -43,7 +43,7 @@ def test_a_restart_keeps_the_gpu_from_a_colleague_who_has_the_others(lab):
     lab.divvy("submit", "--gpus", "1", "--card", "gpu2", "--time", "3h", "--", "sleep", "600", user="ben")
     lab.shell("(until [ -e /run/free/ready ]; do sleep 0.1; done; divvy submit --name sweep --array 1-3 --gpus 1 "
               "--card gpu3 --time 3h -- sleep 600) >/dev/null 2>&1 &", "ben")
-    play(lab, "restarting")
+    play(lab, "restarting", timeout=4 * harness.PATIENCE)
 
 
 def test_jupyter_run_executes_a_script_in_a_job(lab):
