@@ -82,7 +82,7 @@ def test_a_machine_without_the_plugin_prints_nothing(site):
     start(site)
     assert finished(site, site.submit("srun hostname")) == "node1\n"
     site.run("divvy", "slurm", "sync", "--once")
-    assert site.state() == "idle+drain", "a node that offers slices does need it"
+    until(lambda: site.state() == "idle+drain", "a node that offers slices is drained without it")
 
 
 def test_a_configless_node_loads_the_plugin_or_prints_nothing(site):

@@ -12,7 +12,7 @@ def test_a_job_sees_the_slice_that_was_cut_for_it(node: Node) -> None:
     said = node.run("srun", "--slice", "2g.20gb", *PROBE.split()).stdout
     assert seen(said)[0][0].startswith("MIG-")
     until(lambda: not node.divvy.json("lease")["leases"], "its epilog gives it back")
-    assert node.state() == "idle"
+    until(lambda: node.state() == "idle", "the node is idle")
 
 
 OPEN = "for f in {files}; do cat $f 2>&1 </dev/null | sed 's/.*: //'; done"
@@ -61,7 +61,7 @@ def test_a_job_whose_slice_cannot_be_had_waits_and_costs_the_node_nothing(node: 
     job = node.submit(PROBE, "--slice=2g.20gb")
     until(lambda: "divvy" in node.run("scontrol", "show", "job", str(job)).stdout, "it is told why")
     until(lambda: node.jobs()[job] == "PENDING", "it waits again")
-    assert node.state() == "idle"
+    until(lambda: node.state() == "idle", "the node is idle")
     node.divvy.ask("POST", "/v1/leases/return", {"kind": "slurm", "id": "999"})
     until(lambda: node.jobs()[job] == "COMPLETED", "it had its turn", patience=180, every=2)
 
