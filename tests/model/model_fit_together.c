@@ -325,6 +325,14 @@ static void test_no_room_is_left_for_a_job_that_its_limit_will_block(void **stat
     assert_starts(1, 3, 4);
 }
 
+/* Not in main: the seed is printed, and the TAP version of cmocka 2 must be the first line. */
+static int seed_dice(void **state)
+{
+    (void)state;
+    dice = dice_new(1);
+    return 0;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -336,6 +344,5 @@ int main(void)
         cmocka_unit_test_teardown(test_no_room_is_left_for_a_job_that_its_limit_will_block,
                                   end_server),
     };
-    dice = dice_new(1);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, seed_dice, NULL);
 }
