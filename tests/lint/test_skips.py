@@ -68,7 +68,9 @@ def test_the_reason_of_a_unit_test_is_read_from_mesons_report(tmp_path):
     assert [one.outcome for one in COUNT["count"]([str(tmp_path / "report.xml")])] == ["skipped", "failed"]
 
 
-@pytest.mark.parametrize("name, outcome", [("peers.test_top::test_it", "skipped"), ("long.programs.test_it", "failed")])
-def test_a_missing_program_fails_a_long_stage(name, outcome):
-    skip = COUNT["Result"]("skipped", name, "could not be downloaded: nvtop")
-    assert COUNT["judge_skip"](skip, True).outcome == outcome
+@pytest.mark.parametrize("reports, outcome", [("pytest", "skipped"), ("long/programs", "failed")])
+def test_a_missing_program_fails_a_long_stage(tmp_path, reports, outcome):
+    report = tmp_path / "build/check" / reports / "report.xml"
+    report.parent.mkdir(parents=True)
+    report.write_text('<testcase classname="peers.test_top"><skipped message="could not be downloaded: nvtop"/></testcase>')
+    assert [one.outcome for one in COUNT["count"]([str(report)])] == [outcome]
