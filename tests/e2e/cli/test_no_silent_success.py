@@ -155,5 +155,6 @@ def test_a_redirected_submission_answers_on_the_terminal(box, divvy):
     assert "divvy-1.out" in shown("submit --cpus 1 -- true >train.log") and log.read_text() == "1\n"
     assert "submitted #2" in shown("submit --again 1 >>train.log") and log.read_text() == "1\n2\n"
     assert "#3 and 1 more" in shown("submit --batch jobs.txt >train.log") and log.read_text() == "3\n4\n"
-    assert shown("submit --quiet --cpus 1 -- true >train.log") == ""
-    assert shown("submit --cpus 1 -- true | cat").split() == ["6"]
+    # Without cgroups, --cpus would get a warning.
+    assert shown("submit --quiet -- true >train.log") == ""
+    assert shown("submit --gpus 1 -- true | cat").split() == ["6"]
