@@ -45,7 +45,7 @@ def test_the_last_replicas_get_requests_though_they_fail_and_client_errors_do_no
         for _ in range(6):
             ask(endpoint, replicas, dict.fromkeys(replicas, ERROR.replace(b"500", status)))
     assert [ask(endpoint, replicas, dict.fromkeys(replicas, ERROR)) for _ in range(10)].count(replicas[0]) == 5
-    endpoint.wait(failing=[{"serial": 1, "count": 5}, {"serial": 2, "count": 5}])
+    until(lambda: {one["serial"]: one["count"] for one in endpoint.status()["failing"]} == {1: 5, 2: 5}, "both fail")
     endpoint.pass_time(600)
     endpoint.catch_up()
     endpoint.wait(failing=[])

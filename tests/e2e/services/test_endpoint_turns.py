@@ -384,7 +384,7 @@ def test_lost_replicas_and_clients_cost_no_other_request_and_no_descriptor(unsta
         listed = subprocess.check_output([*UNPRIVILEGED, "ls", f"/proc/{endpoint.process.pid}/fd"])
         return len(listed.split())
 
-    before = descriptors()
+    before = descriptors()  # one more if it is still writing its status
     site = Site(endpoint, TWO_SLOTS, TWO_SLOTS)
     lost_or_served, leaving, staying = site.send_as("first", 6), site.send_as("b", 20), site.send_as("c", 20)
     for client in leaving:
@@ -398,4 +398,4 @@ def test_lost_replicas_and_clients_cost_no_other_request_and_no_descriptor(unsta
     assert sorted(client.rest().split()[1] for client in lost_or_served) == [b"200"] * 3 + [b"502"] * 3
     for connection in endpoint.sockets:
         connection.close()
-    until(lambda: descriptors() == before, "every descriptor is closed")
+    until(lambda: descriptors() <= before, "every descriptor is closed")
