@@ -118,7 +118,7 @@ static int get_cluster(const struct user_site *site, const char *subcommand, str
                        struct err *e)
 {
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
-    auto_free char *divvy = installation_path(INSTALLED_LIBEXEC, "divvy-all"),
+    auto_free char *divvy = installation_path(INSTALLED_BIN, "divvy"),
                    *root = client_root(site->root);
     char *all_nodes = text_same(subcommand, "gpus") ? (char *)"--" CLUSTER_VIEW_OPTION : NULL;
     char *argv[] = { divvy, (char *)"--root", root, (char *)subcommand, (char *)"--json", all_nodes,

@@ -101,6 +101,7 @@ def test_it_shows_the_cluster_unless_it_has_a_queue(box):
     assert asks_slurm() == [False] * 3
 
 
+@pytest.mark.smoke  # the build with ASan has no static programs
 def test_top_and_the_page_get_the_gpus_of_all_nodes(box):
     divvy = start(box, "cluster: slurm\n")
     summary = json.dumps({"divvy": divvy.json("gpus")}, separators=(",", ":"))
