@@ -180,6 +180,8 @@ int daemon_load_state(struct daemon *d, struct err *e)
         r = mig_restore_load(d, e);
     if (r == 0)
         r = maintenance_windows_load(d, bookings_list_overlapping, e);
+    if (r == 0)
+        overtime_load(d);
     return store_explain_damage(d->store, r, e);
 }
 

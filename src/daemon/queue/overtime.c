@@ -339,6 +339,11 @@ static bool tell_scheduler_of_all(struct daemon *d, struct now now)
     return any;
 }
 
+void overtime_load(struct daemon *d)
+{
+    (void)tell_scheduler_of_all(d, clock_now()); /* the first cycle stops them */
+}
+
 void overtime_make_room(struct daemon *d, struct now now)
 {
     if (!tell_scheduler_of_all(d, now) || !gpus_have_snapshot(d))

@@ -26,6 +26,8 @@ struct reason;
 
 /* For a job that has just been placed: must it yield to a reservation? */
 bool overtime_passes_reservation(const struct job *j, bool in_booking, struct now now);
+/* Tells the scheduler when the loaded jobs started, and their warnings. Bookings depend on that. */
+void overtime_load(struct daemon *d);
 /* Issues and withdraws warnings. Call it after scheduling. */
 void overtime_tick(struct daemon *d);
 /* Stops jobs for those that then start. Call it at the end of a complete cycle. */

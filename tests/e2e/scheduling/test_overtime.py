@@ -1,5 +1,6 @@
 """A job without --time runs on, and leaves only for a booking, a service, maintenance or an earlier reservation."""
 import re
+import resource
 import time
 
 import pytest
@@ -292,6 +293,22 @@ def test_a_users_booking_stops_a_job_that_started_later_but_cannot_grow_beside_i
     assert not site.bookings()[0]["at_risk"]
     site.go_to(start)
     assert site.await_start(booked)["booking"] == 1
+
+
+@pytest.mark.slow
+@pytest.mark.root
+def test_a_users_booking_is_not_at_risk_when_divvyd_reloads_a_job_that_started_later(box):
+    box.divvy.under += ["sh", "-c", 'trap "" XFSZ; exec "$@"', "sh"]
+    site = Site(box, config=USERS_MAY_BOOK)
+    assert ask_to_book(site, *GPU, "--from", local(site.after(7 * DAY - HOUR)), "--time", "2h")[0] == 0
+    site.start(*GPU, *BUSY)
+    unlimited = resource.prlimit(site.divvy.daemon.pid, resource.RLIMIT_FSIZE)
+    resource.prlimit(site.divvy.daemon.pid, resource.RLIMIT_FSIZE, (16384, unlimited[1]))  # room for the log only
+    assert site.divvy.run("submit", "--", "true", check=False).returncode != 0
+    resource.prlimit(site.divvy.daemon.pid, resource.RLIMIT_FSIZE, unlimited)
+    until(lambda: look(site.divvy) and site.divvy.run("submit", "--", "true", check=False).returncode == 0,
+          "divvyd writes again")
+    assert "cannot save" in site.divvy.said() and "may not be free in time" not in site.divvy.said()
 
 
 @pytest.mark.slow
