@@ -70,6 +70,13 @@ static void watch_begin(struct driver_workers *c)
     driver_workers_refresh(c);
 }
 
+/* True while a step or another process needs `watch` to leave the driver closed. */
+static bool must_stay_released(const struct driver_workers *c)
+{
+    bool step_needs_release = c->stay_released && (c->release_open || c->step_open);
+    return step_needs_release || c->absent_until_boot_us;
+}
+
 /* Restarts dead workers, at most once a second. */
 static void slots_restart(struct driver_workers *c)
 {
@@ -77,7 +84,7 @@ static void slots_restart(struct driver_workers *c)
     int64_t now = clock_now().boot_us;
     if (c->paused || now < c->restart_boot_us)
         return;
-    if (!c->watch.child) {
+    if (!c->watch.child && !must_stay_released(c)) {
         c->restart_boot_us = now + RESTART_US;
         if (slot_start(&c->watch, &e) < 0)
             log_line(LOG_ERROR, "cannot start the driver's watch worker: %s", e.text);
@@ -324,7 +331,7 @@ static void watch_check(struct driver_workers *c, int64_t now)
 static void probe_silent(struct driver_workers *c, int64_t now)
 {
     struct err e = ERR_INIT;
-    if (c->paused || !c->silent_count || c->probe.child ||
+    if (c->paused || must_stay_released(c) || !c->silent_count || c->probe.child ||
         now - c->probed_boot_us < c->settings.probe_every_us)
         return;
     c->probed_boot_us = now;
@@ -472,8 +479,7 @@ void driver_workers_refresh(struct driver_workers *c)
     struct err e = ERR_INIT;
     if (!c->watch.child)
         return;
-    bool step_needs_release = c->stay_released && (c->release_open || c->step_open);
-    if (c->refresh_open || step_needs_release || c->absent_until_boot_us) {
+    if (c->refresh_open || must_stay_released(c)) {
         c->refresh_again = true;
         return;
     }

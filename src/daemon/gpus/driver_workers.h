@@ -121,7 +121,8 @@ bool driver_workers_exiting(const struct driver_workers *c);
 
 /*
  * Asks `watch` to release NVML, as needed before a reset or a MIG mode change. Calls events.released
- * when done, or at once if `watch` is not running. Snapshot requests wait for the end of the step.
+ * when done, or at once if `watch` is not running. Snapshot requests, a new `watch` and probes
+ * wait for the end of the step.
  */
 void driver_workers_release(struct driver_workers *c);
 /*

@@ -8,6 +8,7 @@ import os
 import pathlib
 import shutil
 import signal
+import time
 
 import crashes
 import harness
@@ -31,6 +32,22 @@ def find(divvy, word, but=()):
 def reported(divvy):
     found = divvy.json("doctor", check=False)["findings"]
     return {finding["what"]: finding for finding in found if finding["id"] == "crashed"}
+
+
+def test_a_watch_worker_that_is_replaced_does_not_hinder_a_change_of_the_mig_mode(box):
+    box.machine.up("a100-80gb")
+    box.divvy.configure("driver_timeout: 1h\ngpus: {default: {pool: queue, mode: auto}}\n")
+    divvy = box.divvy.start()
+    watch, act = find(divvy, "--child\0watch"), find(divvy, "--child\0act")
+    os.kill(act, signal.SIGSTOP)
+    job = divvy.submit("--output", "/dev/null", "--slice", "2g.20gb", "--", "true")
+    until(lambda: divvy.known_state(job) == "preparing", "the slice is being made")
+    os.kill(watch, signal.SIGKILL)
+    until(lambda: "the driver's watch worker has exited" in divvy.said(), "divvyd notices the kill")
+    time.sleep(2)  # A worker is restarted within a second.
+    os.kill(act, signal.SIGCONT)
+    assert divvy.wait(job)["state"] == "completed"
+    assert "could not be cut" not in divvy.said()
 
 
 def test_each_crash_is_logged_once_and_doctor_reports_it_without_divvyd(divvy):

@@ -163,7 +163,7 @@ def test_a_card_that_is_lost_takes_only_its_own_job_along():
 @pytest.mark.slow
 def test_a_card_that_hangs_does_not_hide_the_others():
     with World("a100-80gb:2", QUICK) as w:
-        w.cuts_may_fail = True  # a worker that hangs may have the other card open; the job then tries again
+        w.cuts_may_fail = True  # NVML opens every card, also in a probe that then hangs; the job tries again
         w.start()
         w.box.machine.sim("fault", "gpu0", "hang")
         w.until(lambda: cards(w)[0]["health"] == "unresponsive", "it is shown as unresponsive")
