@@ -234,7 +234,7 @@ static void request_whole(const struct inventory *inv, uint64_t peak_bytes, bool
 {
     uint64_t largest = largest_room_bytes(inv, r), partial = UINT64_MAX;
     uint64_t wanted = MIN_OF(rerun ? round_down_to_gib(peak_bytes) + GIB : peak_bytes, largest);
-    uint64_t smallest_whole = UINT64_MAX;
+    uint64_t smallest_whole = UINT64_MAX, largest_whole = 0;
     bool some_too_small = false, some_sliced = false;
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *gpu = &inv->gpus[i];
@@ -245,10 +245,13 @@ static void request_whole(const struct inventory *inv, uint64_t peak_bytes, bool
             partial = MIN_OF(partial, room.bytes);
         if (!room.partial && large_enough && round_down_to_gib(room.bytes) >= wanted)
             smallest_whole = MIN_OF(smallest_whole, round_down_to_gib(room.bytes));
+        if (!room.partial)
+            largest_whole = MAX_OF(largest_whole, round_down_to_gib(room.bytes));
         some_too_small |= capacity < round_down_to_gib(wanted);
         some_sliced |= gpu->pool == POOL_QUEUE && gpu->mode == MODE_SLICES;
     }
-    if (partial != UINT64_MAX) {
+    bool needs_whole = rerun && largest_whole > partial;
+    if (partial != UINT64_MAX && !needs_whole) {
         r->mem_bytes = MIN_OF(partial, smallest_whole);
         return;
     }

@@ -15,7 +15,8 @@
  *     job.request = auto_size_request(inv, &job.request, estimate, false);
  *
  * The first tasks start beside unmanaged processes only if these are idle and leave three quarters
- * of a shared GPU. A rerun waits like a request for a whole GPU.
+ * of a shared GPU. A rerun waits like a request for a whole GPU. It takes a slice of a fixed layout
+ * only if no whole GPU is larger.
  */
 #ifndef DIVVY_CORE_EFFICIENCY_AUTO_SIZE_H
 #define DIVVY_CORE_EFFICIENCY_AUTO_SIZE_H

@@ -102,6 +102,20 @@ static void a_mig_gpu_is_sized_by_its_mode(void **state)
     expect(0, 0, "--gpu-mem 39G");
 }
 
+static void a_rerun_takes_no_fixed_slice_while_a_whole_gpu_is_larger(void **state)
+{
+    (void)state;
+    struct inventory_gpu *c = add(gpu_model_a100_80(), MODE_SLICES);
+    gpu_turn(c, true);
+    gpu_cut(c, "2g.20gb", 0, 0);
+    c->has_layout = true;
+    struct inventory_gpu *whole = add(gpu_model_rtx4090(), MODE_SHARED);
+    expect(0, 0, "--gpu-mem 19G");
+    assert_int_equal(rerun(4).kind, REQUEST_GPUS);
+    whole->pool = POOL_OFF;
+    assert_int_equal(rerun(4).mem_bytes, 19 * GIB);
+}
+
 static void the_advised_request_can_use_a_gpu_that_stays_whole(void **state)
 {
     (void)state;
@@ -242,6 +256,7 @@ int main(void)
         cmocka_unit_test_teardown(gpus_that_cannot_be_divided_stay_whole, reset),
         cmocka_unit_test_teardown(a_quarantined_gpu_offers_no_share, reset),
         cmocka_unit_test_teardown(a_mig_gpu_is_sized_by_its_mode, reset),
+        cmocka_unit_test_teardown(a_rerun_takes_no_fixed_slice_while_a_whole_gpu_is_larger, reset),
         cmocka_unit_test_teardown(the_advised_request_can_use_a_gpu_that_stays_whole, reset),
         cmocka_unit_test_teardown(mixed_models_are_all_used_if_the_task_fits, reset),
         cmocka_unit_test_teardown(a_whole_gpu_is_what_unmanaged_processes_leave, reset),
