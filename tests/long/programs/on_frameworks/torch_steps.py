@@ -2,6 +2,7 @@
 
 Each line of its input is a JSON list of a function and its arguments. It answers with a line of JSON.
 """
+import atexit
 import json
 import os
 import signal
@@ -133,6 +134,7 @@ def rank():
     torch.distributed.all_reduce(total)
     result = train(model=nn.parallel.DistributedDataParallel(new_model()))
     torch.distributed.destroy_process_group()
+    atexit.register(os._exit, 0)  # A thread of Gloo can still abort the process while Python shuts down.
     properties = torch.cuda.get_device_properties(torch.cuda.current_device())
     return {**result, "sum": total.item(), "uuid": f"GPU-{properties.uuid}"}
 
