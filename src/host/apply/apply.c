@@ -128,7 +128,10 @@ static void fail(struct apply *a, int code, const char *text)
     start_rollback(a, a->at + this_one);
 }
 
-/* A rollback step failed. Drop the remaining ones for that GPU and continue with other GPUs. */
+/*
+ * A rollback step failed. Drop the remaining ones for that GPU and continue with other GPUs. If MIG
+ * stays on for lack of a reset, "off" must not stay pending: the GPU would take no job until then.
+ */
 static void record_rollback_failure(struct apply *a, int code, const char *text)
 {
     AUTO(text) struct text all = TEXT_INIT;
@@ -145,7 +148,11 @@ static void record_rollback_failure(struct apply *a, int code, const char *text)
         text_addf(&all, ": %s", strerror(-code));
     }
     (void)snprintf(a->stuck, sizeof a->stuck, "%s", all.buf);
-    for (size_t i = a->rollback_at; i < a->rollback.count; i++)
+    if (a->reset_next && failed.kind == STEP_MIG_OFF) {
+        a->rollback.steps[keep].kind = STEP_MIG_STORE;
+        a->rollback.steps[keep++].was_pending = true;
+    }
+    for (size_t i = a->rollback_at + 1; i < a->rollback.count; i++)
         if (strcmp(a->rollback.steps[i].gpu_uuid, failed.gpu_uuid) != 0)
             a->rollback.steps[keep++] = a->rollback.steps[i];
     a->rollback.count = keep;

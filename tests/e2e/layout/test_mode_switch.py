@@ -193,6 +193,29 @@ def test_a_reset_runs_to_its_end_and_the_next_divvyd_waits_for_it(box):
     assert box.divvy.wait_state(job, "completed")["attempt"] == 1
 
 
+def test_a_reset_that_fails_while_a_cancelled_switch_is_undone_keeps_no_gpu_out_of_service(box):
+    box.machine.up("a100-80gb")
+    box.machine.sim("fault", "gpu0", "reset-required")
+    script, held, resets = box.folder / "reset", box.folder / "held", box.folder / "resets"
+    harness.write_program(script, f'''#!/bin/sh
+echo >>{resets}
+case $(wc -l <{resets}) in
+    1) touch {held}; while [ -e {held} ]; do sleep 0.05; done ;;
+    2) exit 1 ;;
+esac
+divvy-sim reset "$1" && divvy-sim fault gpu0 reset-required
+''')
+    box.divvy.daemon_env = {"DIVVY_RESET_COMMAND": f"{script} {{uuid}}"}
+    box.divvy.configure(QUEUE)
+    job = box.divvy.start().submit("--slice", "1g.10gb", "--", "true")
+    until(held.exists, "the reset has begun")
+    box.divvy.run("cancel", job)
+    held.unlink()
+    until(lambda: "is not as it was" in box.divvy.said(), "the second reset has failed")
+    for request in ("--slice", "1g.10gb"), ("--gpus", "1"):
+        box.divvy.wait_state(box.divvy.submit(*request, "--", "divvy-probe", "-q"), "completed")
+
+
 def test_a_killed_switch_keeps_no_gpu_out_of_service(box, switch):
     job, worker = begin(box, switch)
     box.divvy.kill()
