@@ -67,7 +67,10 @@ class Ledger:
             event, name, attempt, task, pid, *facts = line.split()
             if event == "start":
                 self._runs[name].append(Run(name, *map(int, attempt.split(".")), int(task), int(pid)))
-            run = next(run for run in reversed(self._runs[name]) if run.pid == int(pid))
+            started = [run for run in self._runs[name] if run.pid == int(pid)]
+            if event == "terminated" and not started:
+                continue  # The signal came just before its first line.
+            run = started[-1]
             run.events[event] = facts
             if event == "holds":
                 self._holding.append(run)
