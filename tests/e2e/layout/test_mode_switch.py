@@ -197,14 +197,17 @@ def test_a_reset_that_fails_while_a_cancelled_switch_is_undone_keeps_no_gpu_out_
     box.machine.up("a100-80gb")
     box.machine.sim("fault", "gpu0", "reset-required")
     script, held, resets = box.folder / "reset", box.folder / "held", box.folder / "resets"
-    harness.write_program(script, f'''#!/bin/sh
+    harness.write_program(
+        script,
+        f"""#!/bin/sh
 echo >>{resets}
 case $(wc -l <{resets}) in
     1) touch {held}; while [ -e {held} ]; do sleep 0.05; done ;;
     2) exit 1 ;;
 esac
 divvy-sim reset "$1" && divvy-sim fault gpu0 reset-required
-''')
+""",
+    )
     box.divvy.daemon_env = {"DIVVY_RESET_COMMAND": f"{script} {{uuid}}"}
     box.divvy.configure(QUEUE)
     job = box.divvy.start().submit("--slice", "1g.10gb", "--", "true")
