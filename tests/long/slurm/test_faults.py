@@ -13,11 +13,12 @@ pytestmark = pytest.mark.slow
 
 LONG = 600  # seconds for install.sh
 # The daemons of the login node die with all jobs, and start together in a boot that begins now.
+# That boot can seem 3 s earlier to Slurm, which counts whole seconds, and must still follow the jobs' starts.
 POWER_CUT = """
 scontrol shutdown slurmctld # it saves its state every few seconds
 while kill -0 "$(cat /run/slurmctld.main)"; do sleep 0.1; done
 kill -KILL "$(cat /run/slurmd.main)" "$(cat /run/divvy-slurm-sync.main)" $(pgrep -x slurmstepd) $(pgrep -u alice)
-sleep 2
+sleep 4
 unshare --time --boottime=-"$(cut -d. -f1 /proc/uptime)" --fork sh -c '
     for unit in slurmctld slurmd divvy-slurm-sync; do systemctl restart $unit; done'
 """
@@ -25,7 +26,7 @@ unshare --time --boottime=-"$(cut -d. -f1 /proc/uptime)" --fork sh -c '
 # The same for another node.
 NODE_POWER_CUT = """
 kill -KILL "$(cat /run/slurmd.main)" "$(cat /run/divvy-slurm-sync.main)" $(pgrep -x slurmstepd) $(pgrep -u alice)
-sleep 2
+sleep 4
 unshare --time --boottime=-"$(cut -d. -f1 /proc/uptime)" --fork sh -c '
     for unit in slurmd divvy-slurm-sync; do systemctl restart $unit; done'
 """
