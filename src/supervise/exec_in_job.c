@@ -305,7 +305,7 @@ void job_execs_end(const struct job_execs *v)
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid && !v->all[i].step)
-            (void)kill(-v->all[i].process.pid, SIGKILL); /* it may have exited */
+            forwarders_signal_group(v->all[i].process.pid, SIGKILL);
 }
 
 void job_execs_done(struct job_execs *v)

@@ -183,8 +183,9 @@ int session_open(struct session *s, const struct jobdir_spec *spec, int dir, str
         r = parse_reply(&reply, s, e);
     if (r == 0)
         return 0;
-    if (s->pid > 0 && (r == -EAGAIN || r == -ECANCELED))
-        (void)kill(-s->pid, SIGKILL); /* no session is open yet */
+    bool is_abandoned = s->pid > 0 && (r == -EAGAIN || r == -ECANCELED); /* no session is open */
+    if (is_abandoned && kill(-s->pid, SIGKILL) < 0)
+        (void)kill(s->pid, SIGKILL); /* it has not called setsid yet, or has exited */
     session_close(s);
     return err_wrap(e, r, "no PAM session for %s", spec->user ? spec->user : "the user");
 }
