@@ -343,7 +343,7 @@ static int create(struct daemon *d, const struct api_caller *who, struct service
         return r;
     struct service *s = *ret = services_add(d, spec);
     s->state.version = s->state.last_version = 1;
-    s->version_wall_us = s->scaling.set_wall_us = clock_now().wall_us;
+    s->state.version_wall_us = s->scaling.set_wall_us = clock_now().wall_us;
     set_owner(s, who);
     set_applied(s, who, job);
     finish(s, who, "created", "created");
@@ -381,7 +381,7 @@ static int update(struct service *s, const struct api_caller *who, struct servic
     }
     if (changed && controller_update(&s->state, replaces, gap)) {
         struct service_spec *older = s->previous;
-        s->previous_wall_us = s->version_wall_us;
+        s->state.previous_wall_us = s->state.version_wall_us;
         s->previous = mem_dup(spec, sizeof *spec);
         service_spec_init(spec);
         if (older)
@@ -389,7 +389,7 @@ static int update(struct service *s, const struct api_caller *who, struct servic
         free(older);
     }
     if (replaces)
-        s->version_wall_us = clock_now().wall_us;
+        s->state.version_wall_us = clock_now().wall_us;
     s->state.gap = s->state.gap || gap;
     if (force)
         controller_force(&s->state);
@@ -474,9 +474,9 @@ static int undo(struct service *s, const struct api_caller *who,
     *s->previous = spec;
     service_spec_init(&spec);
     set_applied(s, who, &job);
-    int64_t undone_wall_us = s->version_wall_us;
-    s->version_wall_us = s->previous_wall_us;
-    s->previous_wall_us = undone_wall_us;
+    int64_t undone_wall_us = s->state.version_wall_us;
+    s->state.version_wall_us = s->state.previous_wall_us;
+    s->state.previous_wall_us = undone_wall_us;
     controller_undo(&s->state, gap);
     if (restarts)
         controller_restart(&s->state, gap);
@@ -523,7 +523,7 @@ static int restart_service(struct daemon *d, struct route_call *c, struct err *e
         controller_restart(&s->state, change.gap);
         if (change.force)
             controller_force(&s->state);
-        s->version_wall_us = clock_now().wall_us;
+        s->state.version_wall_us = clock_now().wall_us;
         resume(s);
         finish(s, c->who, "restarted", "restarted");
     }

@@ -92,7 +92,6 @@ struct service {
     struct replica_scaling scaling;
     bool stopped, removing;
     char account[JOB_ACCOUNT_MAX + 1], qos[JOB_QOS_MAX + 1]; /* as last resolved */
-    int64_t version_wall_us, previous_wall_us; /* when each version was made; 0: unknown */
     int64_t applied_wall_us;
     char applied_by[SERVICE_USER_SIZE];
     enum service_state shown;

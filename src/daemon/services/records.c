@@ -57,6 +57,10 @@ static const struct json_row place_rows[] = {
     { NULL },
 };
 
+/*
+ * After a downgrade, the previous release reads the live copy. It skips unknown keys in "controller",
+ * but one here makes it ignore all copies, and cancel the services that the backup lacks.
+ */
 static const struct json_row state_rows[] = {
     { "controller", JSON_STRUCT_AT(struct service, state), JSON_REQUIRED,
       JSON_WITH(controller_state) },
@@ -69,8 +73,6 @@ static const struct json_row state_rows[] = {
     { "account", SERVICE(account) },
     { "qos", SERVICE(qos) },
     { "applied_wall_us", SERVICE(applied_wall_us), JSON_TIME },
-    { "version_wall_us", SERVICE(version_wall_us), JSON_OMITTED, JSON_TIME },
-    { "previous_wall_us", SERVICE(previous_wall_us), JSON_OMITTED, JSON_TIME },
     { "applied_by", SERVICE(applied_by) },
     { "state", SERVICE(shown), JSON_TOLERANT, JSON_NAMED_BY(service_state_name, SERVICE_UNKNOWN),
       .unset = SERVICE_UNKNOWN, .other = SERVICE_UNKNOWN },

@@ -398,7 +398,7 @@ static void view_service(struct service *s, struct service_view *v)
     text_fit(v->account, sizeof v->account, s->account);
     text_fit(v->applied_by, sizeof v->applied_by, s->applied_by);
     text_fit(v->directory, sizeof v->directory, s->dir);
-    v->version_wall_us = s->version_wall_us ? s->version_wall_us : s->applied_wall_us;
+    v->version_wall_us = s->state.version_wall_us ? s->state.version_wall_us : s->applied_wall_us;
     v->previous_freeze = s->previous ? text_dup(s->previous->job.freeze) : NULL;
     view_replicas(s, now, v);
     view_endpoint(s, now, &v->endpoint);

@@ -138,6 +138,32 @@ def start_release(box, gpus, config):
     return box.divvy.start()
 
 
+def test_a_downgrade_keeps_the_services_and_leases_that_changed_after_the_upgrade(box):
+    divvy = start_release(box, ["a100-80gb:4"], CONFIG.replace("whole", "auto").replace("{gpus: 1}", "{gpus: 3}"))
+    services, ports = Services(divvy), {"restarted": free_port(), "updated": free_port()}
+    restarted = services.apply("restarted", slice="1g.10gb", listen=ports["restarted"])
+    restarted.wait_ready(1)
+    upgrade(divvy)
+    updated = services.apply("updated", gpus=1, listen=ports["updated"], keys="none")
+    updated.wait_ready(1)
+    updated.apply(server=("--version", "second"), gpus=1, listen=ports["updated"], keys="none")
+    updated.wait(lambda view: [replica["version"] for replica in view["replicas"]] == [2], "it is updated")
+    restarted.run("restart", "--wait", f"{harness.PATIENCE:.0f}s")
+    divvy.run("lease", "gpu3", "--time", "1h")
+
+    def lasting_state():
+        replicas = [service.wait_ready(1)[0]["job"] for service in (restarted, updated)]
+        return replicas, [one["id"] for one in divvy.json("lease", "list")["leases"]]
+
+    before = lasting_state()
+    divvy.stop()
+    restore_the_upgrades_copy(divvy)
+    install(divvy, OLD)
+    divvy.start()
+    assert lasting_state() == before
+    assert [request(port).json()["job"] for port in ports.values()] == before[0]
+
+
 def test_its_running_and_its_waiting_divvy_run_get_their_output_and_status(box):
     divvy = start_release(box, ["a100-80gb"], "mode_hold: 0s\ngpus: {default: {pool: queue, mode: auto}}\n")
 

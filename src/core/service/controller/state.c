@@ -135,6 +135,8 @@ static const struct json_row state_rows[] = {
     { "version", STATE(version) },
     { "previous_version", STATE(previous_version) },
     { "last_version", STATE(last_version) },
+    { "version_wall_us", STATE(version_wall_us), JSON_TIME },
+    { "previous_wall_us", STATE(previous_wall_us), JSON_TIME },
     { "proven_version", STATE(proven_version) },
     { "endpoint_version", STATE(endpoint_version) },
     { "trial", STATE(trial) },

@@ -147,7 +147,8 @@ struct controller_state {
     uint64_t restarts; /* of failed replicas, since the service was created */
 
     uint32_t version, previous_version, last_version;
-    uint32_t proven_version; /* the last that is known to load; 0: none */
+    int64_t version_wall_us, previous_wall_us; /* when the first two were made; 0: unknown */
+    uint32_t proven_version;                   /* the last that is known to load; 0: none */
     uint32_t endpoint_version;
     bool trial;      /* `version` has yet to show that it works, and `previous_version` works */
     bool unjudged;   /* the update does not wait for its new replicas' requests */
