@@ -48,24 +48,6 @@ void client_submitted_done(struct client_submitted *s)
     *s = (struct client_submitted){ .id = 0 };
 }
 
-/* Until it restarts after an upgrade, divvyd calls the new release's options invalid. */
-static int explain_refusal(struct client *c, int code, struct err *e)
-{
-    auto_json json_t *status = NULL;
-    if (code != -EINVAL || !e || client_has_backend(c))
-        return code;
-    if (client_get(c, "/v1/status", &status, NULL) < 0)
-        return code;
-    const char *version = json_string_value(json_object_get(status, "version"));
-    if (!version || text_same(version, DIVVY_VERSION))
-        return code;
-    auto_free char *refusal = text_dup(e->text);
-    return err_set(e, code,
-                   "%s (divvyd is version %.20s and this command " DIVVY_VERSION
-                   "; after an upgrade, restart the queue)",
-                   refusal, version);
-}
-
 /* POSTs a request that creates jobs, with IDs that the user has from no other host. */
 static int post_jobs(struct client *c, const char *path, json_t *body, json_t **ret, struct err *e)
 {
@@ -85,7 +67,7 @@ static int submit(struct client *c, const char *path, json_t *body, struct clien
     auto_json json_t *response = NULL;
     int r = post_jobs(c, path, body, &response, e);
     if (r < 0)
-        return explain_refusal(c, r, e);
+        return r;
     json_int_t id = json_integer_value(json_object_get(response, "id"));
     if (id <= 0)
         return err_set(e, -EREMOTEIO, "divvyd accepted the job but returned no job ID");
@@ -170,7 +152,7 @@ int client_post_batch(struct client *c, const char *route, json_t *body, uint64_
     *ret = (struct client_batch){ .refused = count };
     int r = post_jobs(c, batch_id || more ? path : route, body, &response, e);
     if (r < 0)
-        return explain_refusal(c, r, e);
+        return r;
     json_t *refused = json_object_get(response, "refused");
     size_t n = json_array_size(json_object_get(response, "ids"));
     if (n > count || (n < count && !json_is_object(refused)))
@@ -183,7 +165,7 @@ int client_post_batch(struct client *c, const char *route, json_t *body, uint64_
     json_int_t at = json_integer_value(json_object_get(refused, "index"));
     if (n < count && at >= 0 && (size_t)at < count)
         ret->refused = (size_t)at;
-    return n < count ? explain_refusal(c, read_refusal(refused, e), e) : 0;
+    return n < count ? client_explain_refusal(c, read_refusal(refused, e), e) : 0;
 }
 
 /* Percent-encodes everything except unreserved URL characters. */

@@ -40,6 +40,13 @@ int client_request(struct client *c, const char *method, const char *path, json_
 int client_forward(struct client *c, const char *method, const char *path, const char *json,
                    int timeout_ms, struct text *ret, struct err *e);
 
+/*
+ * Returns `code`. Until it restarts after an upgrade, divvyd refuses the new release's fields and
+ * paths. So for -EINVAL and -ENOENT, this asks for its version, and adds to `e` if that differs.
+ * client_request does so itself.
+ */
+int client_explain_refusal(struct client *c, int code, struct err *e);
+
 /* Interprets a complete response as client_request does. */
 int client_parse_response(const struct http_response *a, json_t **ret, struct err *e);
 
