@@ -27,6 +27,7 @@ void facts_done(struct facts *f)
     free(f->daemon_error);
     free(f->config_warning);
     free(f->shim_warning);
+    free(f->other_version);
     strv_free(f->departed);
     strv_free(f->failed_starts);
     strv_free(f->daemon_faults);

@@ -113,6 +113,7 @@ struct facts {
     bool personal;        /* the instance is a personal queue */
     enum fact configured; /* /etc/divvy/divvy.yaml exists, and this is not a private instance */
     bool jobs_wait;       /* divvyd has pending jobs */
+    char *other_version;  /* divvyd's version if it differs from this program's, or NULL */
     char *config_warning; /* why divvy.yaml is not in force, or NULL */
     enum fact confines;   /* confine_containers; unknown unless Docker's socket exists */
     bool docker_is_down;  /* jobs may use Docker, and nothing listens on its socket */

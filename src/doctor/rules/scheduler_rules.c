@@ -156,6 +156,20 @@ static void daemon_down(const struct facts *f, struct findings *ret)
     finding_next(x, "journalctl -u divvyd -n 20");
 }
 
+static void daemon_of_other_version(const struct facts *f, struct findings *ret)
+{
+    if (!f->other_version)
+        return;
+    struct finding *x = finding_add(ret, "divvyd is version %.20s and this command " DIVVY_VERSION,
+                                    f->other_version);
+    finding_why(x, "Commands can fail until both are the same. If this command is the older one, "
+                   "correct your PATH. Otherwise restart divvyd; running jobs continue.");
+    if (f->personal)
+        finding_next(x, "divvy start");
+    else
+        finding_next(x, "sudo systemctl restart divvyd");
+}
+
 static void config_changed(const struct facts *f, struct findings *ret)
 {
     if (!f->config_warning)
@@ -466,6 +480,7 @@ const struct rule scheduler_rules[] = {
     { "disk-full", SEVERITY_TROUBLE, disk_full },
     { "divvyd-down", SEVERITY_TROUBLE, daemon_down },
     { "divvyd-without-driver", SEVERITY_TROUBLE, daemon_without_driver },
+    { "divvyd-other-version", SEVERITY_TROUBLE, daemon_of_other_version },
     { "crashed", SEVERITY_TROUBLE, crashed },
     { "config-changed", SEVERITY_TROUBLE, config_changed },
     { "shim-unavailable", SEVERITY_TROUBLE, shim_unavailable },

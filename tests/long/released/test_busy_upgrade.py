@@ -164,6 +164,21 @@ def test_a_downgrade_keeps_the_services_and_leases_that_changed_after_the_upgrad
     assert [request(port).json()["job"] for port in ports.values()] == before[0]
 
 
+def test_until_the_restart_the_doctor_names_both_versions(box):
+    box.machine.up("rtx4090")
+    divvy = box.divvy
+    install(divvy, OLD)
+    divvy.run("start")
+    old = divvy.run("version").stdout.split()[1]
+    install(divvy, harness.PROGRAMS)
+    new = divvy.run("version").stdout.split()[1]
+    findings = divvy.run("doctor", check=False).stdout
+    assert (f"divvyd is version {old} and this command {new}" in findings) == (old != new)
+    divvy.run("stop")
+    divvy.run("start")
+    assert "divvyd is version" not in divvy.run("doctor", check=False).stdout
+
+
 def test_its_running_and_its_waiting_divvy_run_get_their_output_and_status(box):
     divvy = start_release(box, ["a100-80gb"], "mode_hold: 0s\ngpus: {default: {pool: queue, mode: auto}}\n")
 

@@ -563,6 +563,11 @@ static void divvyd_without_driver(struct facts *f, bool wrong)
     f->driver_code = wrong ? 0 : -ENOENT;
 }
 
+static void divvyd_other_version(struct facts *f, bool wrong)
+{
+    f->other_version = wrong ? text_dup("0.4.0") : NULL;
+}
+
 static void config_changed(struct facts *f, bool wrong)
 {
     f->config_warning = wrong ? text_dup("divvy.yaml has changed") : NULL;
@@ -764,6 +769,7 @@ static const struct example {
     { "disk-full", disk_full },
     { "crashed", crashed },
     { "divvyd-without-driver", divvyd_without_driver },
+    { "divvyd-other-version", divvyd_other_version },
     { "config-changed", config_changed },
     { "shim-unavailable", shim_unavailable },
     { "departed-owner", departed_owner },

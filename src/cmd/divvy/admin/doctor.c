@@ -139,6 +139,7 @@ static void fetch_daemon_status(struct client *c, struct facts *f)
     if (client_daemon_status(c, &v, NULL) < 0)
         return;
     f->jobs_wait = v.jobs[JOB_PENDING] > 0;
+    f->other_version = text_same(v.version, DIVVY_VERSION) ? NULL : text_dup(v.version);
     f->daemon_error = text_dup(v.driver_problem);
     f->config_warning = text_dup(reload_warning(&v));
     f->shim_warning = text_dup(daemon_warning(&v, CONFIG_WARNING_SHIM_UNAVAILABLE));
