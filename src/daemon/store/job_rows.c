@@ -253,12 +253,6 @@ static void add_conditions(struct text *sql, const struct job_query *q)
         text_addf(sql, " AND j.id = %" PRIu64, q->id);
     if (q->array_id)
         text_addf(sql, " AND j.array_id = %" PRIu64, q->array_id);
-    if (q->before_id)
-        text_addf(sql, " AND j.id < %" PRIu64, q->before_id);
-    if (q->by_uid)
-        text_addf(sql, " AND j.uid = %u", (unsigned int)q->uid);
-    if (q->account)
-        text_add(sql, " AND j.account = ?");
     if (q->states)
         job_rows_add_states(sql, q->states);
     if (q->ended_since_wall_us)
@@ -275,8 +269,6 @@ int store_each_job(struct store *s, const struct job_query *q, store_job_fn fn, 
     add_conditions(&sql, q);
     AUTO(query) struct query rows = { 0 };
     query_open_once(&rows, s, sql.buf);
-    if (q->account)
-        query_bind_text(&rows, q->account);
     return job_rows_walk(&rows, fn, arg, e);
 }
 

@@ -136,12 +136,8 @@ int store_each_live_job(struct store *s, store_job_fn fn, void *arg, struct err 
 
 /* A filter for store_each_job, which lists newest first. Zeroed fields match any job. */
 struct job_query {
-    uint64_t id;        /* only this job; 0: any */
-    uint64_t array_id;  /* only the tasks of this array; 0: any */
-    uint64_t before_id; /* for paging: only smaller IDs; 0: any */
-    bool by_uid;
-    uid_t uid;
-    const char *account;         /* NULL: any */
+    uint64_t id;                 /* only this job; 0: any */
+    uint64_t array_id;           /* only the tasks of this array; 0: any */
     uint32_t states;             /* bits 1u << enum job_state; 0: any */
     int64_t ended_since_wall_us; /* unfinished jobs and those that ended since; 0: any */
     uint32_t limit;              /* rows; 0 means 1000 */

@@ -300,7 +300,7 @@ static void a_missing_row_does_not_abort_the_transaction(void **state)
     store_close(s);
 }
 
-static void jobs_are_filtered_by_user_state_and_page(void **state)
+static void jobs_are_filtered_by_state_and_end(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -316,16 +316,10 @@ static void jobs_are_filtered_by_user_state_and_page(void **state)
     assert_int_equal(seen.count, 2);
     assert_int_equal(seen.ids[0], id[5]);
     assert_int_equal(seen.ids[1], id[4]);
-    seen = look(s, (struct job_query){ .limit = 2, .before_id = id[4] });
-    assert_int_equal(seen.ids[0], id[3]);
     seen = look(s, (struct job_query){ .states = 1u << JOB_FAILED | 1u << JOB_COMPLETED });
     assert_int_equal(seen.count, 2);
     seen = look(s, (struct job_query){ .ended_since_wall_us = later(CLOCK_HOUR).wall_us + 1 });
     assert_int_equal(seen.count, 5);
-    assert_int_equal(look(s, (struct job_query){ .by_uid = true, .uid = 1001 }).count, 6);
-    assert_int_equal(look(s, (struct job_query){ .by_uid = true, .uid = 0 }).count, 0);
-    assert_int_equal(look(s, (struct job_query){ .account = "nlp" }).count, 6);
-    assert_int_equal(look(s, (struct job_query){ .account = "x' OR 'a'='a" }).count, 0);
     struct seen live = { .count = 0 };
     ok(store_each_live_job(s, see, &live, &err));
     assert_int_equal(live.count, 4);
@@ -442,7 +436,7 @@ int main(void)
         STORY(an_attempt_that_a_reboot_ended_has_no_boot_time_of_its_end),
         STORY(attempts_are_numbered_without_a_gap),
         STORY(a_missing_row_does_not_abort_the_transaction),
-        STORY(jobs_are_filtered_by_user_state_and_page),
+        STORY(jobs_are_filtered_by_state_and_end),
         STORY(an_environment_is_kept_once_and_goes_with_its_last_job),
         STORY(pruning_takes_the_oldest_ended_ones_first_and_never_a_live_one),
         STORY(a_callback_can_stop_the_iteration),
