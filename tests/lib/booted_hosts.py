@@ -255,6 +255,11 @@ class Site:
         here("ip", "link", "add", "switch", "up", "type", "bridge")
         here("ip", "address", "add", f"{NETWORK}.1/24", "dev", "switch")
 
+    def remove_network(self):
+        """So that another site can follow in the same namespaces."""
+        for link in ("switch", *(host.name for host in self.hosts)):
+            subprocess.run(["ip", "link", "delete", link])
+
     def create_homes(self):
         key = self.folder / "key"
         here("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key)
@@ -297,6 +302,7 @@ def booted_site(root, packages, gpus):
         yield site
     finally:
         site.cut_power()
+        site.remove_network()
         for mount in (*(host.root for host in site.hosts), folder / "base", folder / "packages"):
             if os.path.ismount(mount) or mount.name != "root":
                 subprocess.run(["umount", "--lazy", mount])
