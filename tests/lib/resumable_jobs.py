@@ -75,7 +75,7 @@ class Server:
 
         def is_seen():
             gpus = self.divvy.json("gpus")["cards"]
-            return any(harness.lives(str(process["pid"])) for gpu in gpus for process in gpu["processes"])
+            return any(harness.lives(str(process["pid"])) for gpu in gpus for process in gpu["processes"] or ())
 
         until(is_seen, "divvyd has seen the training's process")
 
