@@ -26,7 +26,7 @@ def test_a_script_runs_on_a_slice(box, python_packages):
                          "tests": harness.SOURCE / "tests"}.items():
         (box.folder / link).symlink_to(target)
     (box.folder / "train.py").write_text(TRAIN)
-    env = {**box.machine.env, "HOME": str(box.folder), "PATH": "/usr/bin:/bin"}
+    env = {**box.machine.env, "HOME": str(box.folder), "PATH": "/usr/bin:/bin:/usr/local/bin"}
     # The trap ends divvyd after a failure, because it holds the output open.
     done = harness.run("bash", "-ec", f"trap 'kill $!' ERR\n{commands}", env=env, cwd=box.folder, timeout=600)
     assert re.search(r"^loss \S+ on NVIDIA A100.* MIG 1g.10gb$", done.stdout, re.M) and "not simulated" not in done.stderr
