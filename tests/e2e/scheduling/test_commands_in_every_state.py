@@ -121,7 +121,7 @@ class Job:
             "started": self.is_started(),
             "waiting": not self.is_started() or returns,
             "held": self.held,
-            "waiting or held": not self.is_started() or returns or self.held,
+            "waiting or held": not self.is_started() or returns or (self.held and not self.cancelled),
             "requeueable": self.is_started() and not self.cancelled,
             "not cancelled": not self.is_started() or not self.cancelled,
         }[jobs]
