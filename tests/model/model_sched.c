@@ -1468,6 +1468,7 @@ static void a_restart_delays_no_reserved_start(void **state)
     (void)state;
     struct dice d = dice_new(20270105);
     with_restarts = true;
+    check_stream(UINT64_C(13274258873496769519)); /* the untimed reservation gives up a GPU */
     for (int i = 0; i < dice_cases(STREAMS / 2); i++) {
         some_are_booked = i % 5 == 1;
         some_are_shared = i % 5 >= 3;

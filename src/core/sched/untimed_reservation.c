@@ -48,6 +48,8 @@ void untimed_reservation_clear(struct sched *s)
 {
     if (s->reservation.entry)
         on_gpus_reopened(s);
+    if (s->reservation.count && s->timed_reservations.count)
+        on_refusals_outdated(s); /* their jobs were tried first, and may start on these GPUs */
     s->reservation.entry = NULL;
     s->reservation.count = 0;
 }
