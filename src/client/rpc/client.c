@@ -165,7 +165,9 @@ int client_post_batch(struct client *c, const char *route, json_t *body, uint64_
     json_int_t at = json_integer_value(json_object_get(refused, "index"));
     if (n < count && at >= 0 && (size_t)at < count)
         ret->refused = (size_t)at;
-    return n < count ? client_explain_refusal(c, read_refusal(refused, e), e) : 0;
+    if (n == count)
+        return 0;
+    return client_explain_refusal(c, read_refusal(refused, e), CLIENT_TIMEOUT_S * 1000, e);
 }
 
 /* Percent-encodes everything except unreserved URL characters. */

@@ -343,13 +343,13 @@ static int perform_request(struct client *c, const char *method, const char *pat
     return r;
 }
 
-int client_explain_refusal(struct client *c, int code, struct err *e)
+int client_explain_refusal(struct client *c, int code, int timeout_ms, struct err *e)
 {
     AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(CLIENT_RESPONSE_MAX);
     auto_json json_t *status = NULL;
     if (!e || (code != -EINVAL && code != -ENOENT))
         return code;
-    if (perform_request(c, "GET", "/v1/status", NULL, CLIENT_TIMEOUT_S * 1000, &a, NULL) < 0 ||
+    if (perform_request(c, "GET", "/v1/status", NULL, timeout_ms, &a, NULL) < 0 ||
         client_parse_response(&a, &status, NULL) < 0)
         return code;
     const char *version = json_string_value(json_object_get(status, "version"));
@@ -374,7 +374,7 @@ int client_request(struct client *c, const char *method, const char *path, json_
         return err_set(e, -EINVAL,
                        "the request has text that is not UTF-8; divvyd takes only UTF-8");
     int r = perform_request(c, method, path, text, timeout_ms, &a, e);
-    return r < 0 ? r : client_explain_refusal(c, client_parse_response(&a, ret, e), e);
+    return r < 0 ? r : client_explain_refusal(c, client_parse_response(&a, ret, e), timeout_ms, e);
 }
 
 int client_get_text(struct client *c, const char *path, int timeout_ms, struct text *ret,
@@ -383,7 +383,7 @@ int client_get_text(struct client *c, const char *path, int timeout_ms, struct t
     AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(CLIENT_RESPONSE_MAX);
     int r = perform_request(c, "GET", path, NULL, timeout_ms, &a, e);
     if (r == 0 && a.head.status >= 300)
-        return client_explain_refusal(c, client_parse_response(&a, NULL, e), e);
+        return client_explain_refusal(c, client_parse_response(&a, NULL, e), timeout_ms, e);
     if (r == 0)
         text_addn(ret, a.body.buf, a.body.len);
     return r;

@@ -45,7 +45,7 @@ int client_forward(struct client *c, const char *method, const char *path, const
  * paths. So for -EINVAL and -ENOENT, this asks for its version, and adds to `e` if that differs.
  * client_request does so itself.
  */
-int client_explain_refusal(struct client *c, int code, struct err *e);
+int client_explain_refusal(struct client *c, int code, int timeout_ms, struct err *e);
 
 /* Interprets a complete response as client_request does. */
 int client_parse_response(const struct http_response *a, json_t **ret, struct err *e);
