@@ -133,11 +133,16 @@ static bool read_output(struct watcher *w)
     return n < 0 && (errno == EAGAIN || errno == EINTR);
 }
 
+void subprocess_signal_group(pid_t child, int sig)
+{
+    if (kill(-child, sig) < 0)
+        (void)kill(child, sig); /* it may have exited */
+}
+
 static void terminate(struct watcher *w)
 {
     w->sent = w->sent ? SIGKILL : SIGTERM;
-    if (kill(-w->pid, w->sent) < 0)
-        (void)kill(w->pid, w->sent); /* it has not called setsid yet */
+    subprocess_signal_group(w->pid, w->sent);
 }
 
 /*

@@ -96,4 +96,7 @@ void subprocess_result_done(struct subprocess_result *end);
 int subprocess_spawn(char *const *argv, char *const *env, const int *fds, size_t count, pid_t *ret,
                      struct err *e);
 
+/* Signals the group of a child that calls setsid, or the child itself if it has not yet. */
+void subprocess_signal_group(pid_t child, int sig);
+
 #endif

@@ -19,6 +19,7 @@
 #include "base/file.h"
 #include "base/location/installation.h"
 #include "base/strv.h"
+#include "base/subprocess.h"
 #include "core/job/job_umask.h"
 
 #define PROGRAM "divvy-session"
@@ -184,8 +185,8 @@ int session_open(struct session *s, const struct jobdir_spec *spec, int dir, str
     if (r == 0)
         return 0;
     bool is_abandoned = s->pid > 0 && (r == -EAGAIN || r == -ECANCELED); /* no session is open */
-    if (is_abandoned && kill(-s->pid, SIGKILL) < 0)
-        (void)kill(s->pid, SIGKILL); /* it has not called setsid yet, or has exited */
+    if (is_abandoned)
+        subprocess_signal_group(s->pid, SIGKILL);
     session_close(s);
     return err_wrap(e, r, "no PAM session for %s", spec->user ? spec->user : "the user");
 }

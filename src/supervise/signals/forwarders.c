@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "base/parse/string_table.h"
 #include "base/proc.h"
+#include "base/subprocess.h"
 #include "supervise/descendants.h"
 #include "supervise/signals/signal_delivery.h"
 
@@ -46,7 +47,7 @@ void forwarders_signal_group(pid_t group, int sig)
     struct group_signal s = { .group = group, .signal = sig, .spared = MAP_INIT };
     (void)descendants_each(getpid(), find_spared, &s, NULL); /* then nobody is spared */
     bool is_sent = s.spared.count && descendants_each(getpid(), signal_member, &s, NULL) >= 0;
-    if (!is_sent && kill(-group, sig) < 0)
-        (void)kill(group, sig); /* it has not called setsid yet, or has exited */
+    if (!is_sent)
+        subprocess_signal_group(group, sig);
     map_done(&s.spared);
 }
