@@ -4,9 +4,9 @@
 #include <libgen.h>
 
 #include "base/cleanup.h"
+#include "base/location/local_path.h"
 #include "base/macros.h"
 #include "host/snapshot/manifest.h"
-#include "supervise/local_path.h"
 #include "supervise/output_file.h"
 
 bool start_check_applies(const struct jobdir_spec *s)

@@ -2,7 +2,7 @@
 # and the NAME of each test_NAME.c. Tests print TAP, so each cmocka case is counted.
 unit_tests = [
   ['base', base_dep, ['clock', 'crash_log', 'err', 'fds', 'file', 'hash', 'heap', 'http_codec',
-    'map', 'proc', 'secure_path', 'subprocess', 'text', 'unix_socket']],
+    'local_path', 'map', 'proc', 'secure_path', 'subprocess', 'text', 'unix_socket']],
   ['base/parse', parse_dep, ['config_warning', 'json_fields', 'json_table', 'json_writer',
     'key_file', 'shell_quote', 'string_table',
     'suggest', 'text_file', 'time_parse']],
@@ -96,7 +96,7 @@ unit_tests = [
     'usage_ledger', 'version_7']],
   ['daemon/unmanaged', daemon_dep, ['hung_process', 'unmanaged']],
   ['daemon/users', daemon_dep, ['nss_cache', 'nss_lookup', 'nss_workers']],
-  ['supervise', [supervise_dep, rpc_dep], ['attach_server', 'exit_status', 'local_path', 'step_allocations',
+  ['supervise', [supervise_dep, rpc_dep], ['attach_server', 'exit_status', 'step_allocations',
     'launcher', 'shim_injection', 'script_location',
     'task_spawn']],
   ['supervise/container', supervise_dep, ['podman_apptainer', 'docker', 'replica']],

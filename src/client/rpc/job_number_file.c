@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/fds.h"
 #include "base/file.h"
+#include "base/location/local_path.h"
 #include "base/proc.h"
 #include "base/text.h"
 #include "client/rpc/personal_queue.h"
@@ -46,11 +47,12 @@ static bool receive_number(int fd, uint64_t *ret)
     return recv(fd, ret, sizeof *ret, 0) == sizeof *ret;
 }
 
-/* ---- the child ---- */
+/* ---- the file ---- */
 
-struct keeper {
-    int caller; /* a socket */
-    const char *home, *host;
+struct job_number_keeper {
+    int caller; /* in the child, a socket; else -1 */
+    const char *home;
+    char *host;
     int fd; /* of the file, or -1 */
     bool writable;
     bool is_stuck; /* the file has a lock that does not go away */
@@ -58,10 +60,10 @@ struct keeper {
 };
 
 /* False only if another process has it. A file system without locks keeps nobody waiting. */
-static bool set_lock(int fd, enum lock which, short type, int command)
+static bool set_lock(int fd, enum lock which, short type)
 {
     struct flock range = { .l_type = type, .l_whence = SEEK_SET, .l_start = which, .l_len = 1 };
-    return fcntl(fd, command, &range) == 0 || (errno != EAGAIN && errno != EACCES);
+    return fcntl(fd, F_SETLK, &range) == 0 || (errno != EAGAIN && errno != EACCES);
 }
 
 /* Under sudo, HOME can be that of another user, who could not change what root creates there. */
@@ -71,7 +73,7 @@ static bool is_usable_home(const char *home)
     return stat(home, &st) == 0 && (geteuid() != 0 || st.st_uid == 0);
 }
 
-static bool open_file(struct keeper *k)
+static bool open_file(struct job_number_keeper *k)
 {
     const int flags = O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
     auto_free char *directory = text_fmt("%s" DIRECTORY, k->home);
@@ -86,34 +88,15 @@ static bool open_file(struct keeper *k)
     return k->fd >= 0 && fstat(k->fd, &st) == 0 && S_ISREG(st.st_mode);
 }
 
-static struct job_numbers read_record(struct keeper *k)
+static struct job_numbers read_record(struct job_number_keeper *k)
 {
     ssize_t len = pread(k->fd, k->record, RECORD_BYTES_MAX, 0);
     k->record[len < 0 ? 0 : len] = '\0';
     return job_numbers_read(k->record, k->host);
 }
 
-/* In place, because the locks belong to this file. A crash can only cost numbers. */
-static void add_number(struct keeper *k, uint64_t number)
-{
-    (void)set_lock(k->fd, LOCK_REWRITE, F_WRLCK, F_SETLKW); /* It waits. */
-    (void)read_record(k);                                   /* Only the text is needed. */
-    auto_free char *record = job_numbers_add(k->record, k->host, number);
-    ssize_t len = (ssize_t)strlen(record);
-    if (pwrite(k->fd, record, (size_t)len, 0) == len)
-        (void)!ftruncate(k->fd, len); /* What remains is damaged or outdated lines. */
-    (void)set_lock(k->fd, LOCK_REWRITE, F_UNLCK, F_SETLK); /* Exiting unlocks it too. */
-}
-
-/* Submissions lock only single bytes. */
-static bool is_locked_by_other_program(int fd)
-{
-    struct flock range = { .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_len = LOCK_REWRITE + 1 };
-    return fcntl(fd, F_GETLK, &range) == 0 && range.l_type != F_UNLCK && range.l_len == 0;
-}
-
 /* A lock that stays, as after a host's crash, would delay every submission. A copy has no lock. */
-static void replace_file(struct keeper *k, uint64_t number)
+static void replace_file(struct job_number_keeper *k, uint64_t number)
 {
     auto_free char *path = text_fmt("%s" DIRECTORY, k->home);
     auto_close int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -123,7 +106,32 @@ static void replace_file(struct keeper *k, uint64_t number)
         (void)file_replace(directory, NAME, record, strlen(record), 0600, NULL);
 }
 
-static void store_number(struct keeper *k, uint64_t number)
+/* In place, because the locks belong to this file. A crash can only cost numbers. */
+static void add_number(struct job_number_keeper *k, uint64_t number)
+{
+    for (int waited_ms = 0; !set_lock(k->fd, LOCK_REWRITE, F_WRLCK); waited_ms++) {
+        if (waited_ms > TURN_MS) {
+            replace_file(k, number);
+            return;
+        }
+        (void)poll(NULL, 0, 1); /* An early wakeup is harmless. */
+    }
+    (void)read_record(k); /* Only the text is needed. */
+    auto_free char *record = job_numbers_add(k->record, k->host, number);
+    ssize_t len = (ssize_t)strlen(record);
+    if (pwrite(k->fd, record, (size_t)len, 0) == len)
+        (void)!ftruncate(k->fd, len);             /* What remains is damaged or outdated lines. */
+    (void)set_lock(k->fd, LOCK_REWRITE, F_UNLCK); /* Exiting unlocks it too. */
+}
+
+/* Submissions lock only single bytes. */
+static bool is_locked_by_other_program(int fd)
+{
+    struct flock range = { .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_len = LOCK_REWRITE + 1 };
+    return fcntl(fd, F_GETLK, &range) == 0 && range.l_type != F_UNLCK && range.l_len == 0;
+}
+
+static void store_number(struct job_number_keeper *k, uint64_t number)
 {
     struct stat st;
     if (fstat(k->fd, &st) < 0 || st.st_nlink == 0) { /* Another submission has replaced it. */
@@ -139,12 +147,12 @@ static void store_number(struct keeper *k, uint64_t number)
 }
 
 /* A new host lists itself first, which makes the submissions of the only host so far take turns. */
-static bool try_turn(struct keeper *k)
+static bool try_turn(struct job_number_keeper *k)
 {
     if (!read_record(k).lists_host)
         add_number(k, 0);
     bool is_only_host = !read_record(k).lists_others;
-    if (!set_lock(k->fd, LOCK_TURN, is_only_host ? F_RDLCK : F_WRLCK, F_SETLK))
+    if (!set_lock(k->fd, LOCK_TURN, is_only_host ? F_RDLCK : F_WRLCK))
         return false;
     return !is_only_host || !read_record(k).lists_others;
 }
@@ -153,9 +161,11 @@ static bool try_turn(struct keeper *k)
  * Leaves the file open, or returns false. It waits as long as other submissions get through, and
  * opens the file for each try, because NFS may otherwise show an old text.
  */
-static bool await_turn(struct keeper *k)
+static bool await_turn(struct job_number_keeper *k)
 {
     auto_free char *before = NULL;
+    if (!is_usable_home(k->home))
+        return false;
     for (int waited_ms = 0; open_file(k); waited_ms += RETRY_MS) {
         k->is_stuck = waited_ms > TURN_MS || is_locked_by_other_program(k->fd);
         if (!k->writable || k->is_stuck || try_turn(k))
@@ -165,12 +175,16 @@ static bool await_turn(struct keeper *k)
         free(before);
         before = text_dup(k->record);
         (void)close(k->fd); /* An error can only cost numbers. */
-        send_number(k->caller, WAITING);
+        if (k->caller >= 0) {
+            send_number(k->caller, WAITING);
+            (void)alarm(CHILD_HUNG_S); /* It cannot fail. */
+        }
         (void)poll(NULL, 0, RETRY_MS); /* An early wakeup is harmless. */
-        (void)alarm(CHILD_HUNG_S);     /* It cannot fail. */
     }
     return false;
 }
+
+/* ---- the child ---- */
 
 /* The caller's handlers and Ctrl-Z are not for the child, and it must not keep its pipes open. */
 static void leave_caller(int socket)
@@ -184,15 +198,15 @@ static void leave_caller(int socket)
     fds_close(socket + 1, INT_MAX);
 }
 
-static void keep_record(struct keeper *k)
+static void keep_record(struct job_number_keeper *k)
 {
     uint64_t last_id = 0;
     (void)alarm(CHILD_HUNG_S); /* It cannot fail. */
-    if (!is_usable_home(k->home) || !await_turn(k))
+    if (!await_turn(k))
         return;
     send_number(k->caller, read_record(k).of_others);
     if (poll(&(struct pollfd){ .fd = k->caller, .events = POLLIN }, 1, TURN_MS) == 0)
-        (void)set_lock(k->fd, LOCK_TURN, F_UNLCK, F_SETLK); /* Exiting unlocks it too. */
+        (void)set_lock(k->fd, LOCK_TURN, F_UNLCK); /* Exiting unlocks it too. */
     (void)alarm(0);
     bool has_id = receive_number(k->caller, &last_id) && last_id;
     (void)alarm(CHILD_HUNG_S);
@@ -205,7 +219,7 @@ static _Noreturn void run_child(int socket, const char *home)
 {
     leave_caller(socket);
     auto_free char *host = personal_queue_host_key();
-    struct keeper k = { .caller = socket, .home = home, .host = host, .fd = -1 };
+    struct job_number_keeper k = { .caller = socket, .home = home, .host = host, .fd = -1 };
     keep_record(&k);
     _exit(0);
 }
@@ -233,11 +247,10 @@ static bool child_responds(const struct job_number_file *f)
     return poll(&p, 1, 0) > 0;
 }
 
-static bool start_child(struct job_number_file *f)
+static bool start_child(struct job_number_file *f, const char *home)
 {
-    const char *home = getenv("HOME");
     int ends[2];
-    if (!home || home[0] != '/' || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
         return false;
     auto_close int own = ends[0];
     auto_close int its = ends[1];
@@ -249,11 +262,45 @@ static bool start_child(struct job_number_file *f)
     return f->child > 0;
 }
 
+static bool is_local(const char *home)
+{
+    auto_free char *path = text_fmt("%s" DIRECTORY, home);
+    auto_close int directory = local_path_open_directory(path);
+    return directory >= 0 && local_path_find(directory, NAME) != LOCAL_UNKNOWN;
+}
+
+static void close_own(struct job_number_file *f, uint64_t last_id)
+{
+    auto_free struct job_number_keeper *k = take_ptr(f->own);
+    if (last_id)
+        store_number(k, last_id);
+    cleanup_close(&k->fd);
+    free(k->host);
+}
+
+/* A fork would be a quarter of a submission's time. */
+static uint64_t open_own(struct job_number_file *f, const char *home)
+{
+    struct job_number_keeper k = {
+        .caller = -1, .home = home, .host = personal_queue_host_key(), .fd = -1
+    };
+    f->own = mem_dup(&k, sizeof k);
+    if (await_turn(f->own))
+        return read_record(f->own).of_others;
+    close_own(f, 0);
+    return 0;
+}
+
 uint64_t job_number_file_open(struct job_number_file *f)
 {
+    const char *home = getenv("HOME");
     uint64_t number = WAITING;
     *f = (struct job_number_file){ .fd = -1 };
-    if (!start_child(f))
+    if (!home || home[0] != '/')
+        return 0;
+    if (is_local(home))
+        return open_own(f, home);
+    if (!start_child(f, home))
         return 0;
     while (number == WAITING) {
         f->hangs = !child_responds(f);
@@ -266,6 +313,8 @@ uint64_t job_number_file_open(struct job_number_file *f)
 void job_number_file_close(struct job_number_file *f, uint64_t last_id)
 {
     auto_close int fd = f->fd;
+    if (f->own)
+        close_own(f, last_id);
     if (fd < 0)
         return;
     send_number(fd, last_id); /* A child that is only slow records it later. */

@@ -12,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/environment.h"
+#include "base/location/local_path.h"
 #include "base/log.h"
 #include "base/macros.h"
 #include "base/strv.h"
@@ -19,7 +20,6 @@
 #include "host/snapshot/freeze/frozen.h"
 #include "host/snapshot/git_state.h"
 #include "supervise/child/user.h"
-#include "supervise/local_path.h"
 
 #define START_WAIT_US (CLOCK_SECOND / 20)
 #define END_WAIT_US (CLOCK_SECOND / 2)

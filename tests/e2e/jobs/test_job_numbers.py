@@ -4,6 +4,8 @@ import concurrent.futures
 import fcntl
 import json
 import os
+import pathlib
+import tempfile
 
 import pytest
 
@@ -15,6 +17,9 @@ pytestmark = needs("user namespaces")
 HELD = "--hold", "--", "true"
 FILE = ".local/state/divvy/job-numbers"
 NAMED = "unshare", "--user", "--map-root-user", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"'
+ON_BOTH_KINDS_OF_HOME = pytest.mark.parametrize(
+    "home", ["/var/tmp", "/dev/shm"], ids=["root file system", "another mount"], indirect=True
+)
 
 
 class Host:
@@ -37,9 +42,10 @@ class Host:
 
 
 @pytest.fixture
-def home(box):
-    (box.folder / "my home").mkdir()
-    return box.folder / "my home"
+def home(box, request):
+    with tempfile.TemporaryDirectory(dir=getattr(request, "param", box.folder)) as folder:
+        pathlib.Path(folder, "my home").mkdir()
+        yield pathlib.Path(folder, "my home")
 
 
 @pytest.fixture
@@ -97,6 +103,7 @@ def test_the_jobs_that_a_rerun_restores_get_numbers_of_their_own(gpu01, gpu02, h
 
 
 @pytest.mark.slow
+@ON_BOTH_KINDS_OF_HOME
 def test_simultaneous_submissions_get_different_numbers(gpu01, gpu02):
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         jobs = list(pool.map(Host.submit, [gpu01, gpu02] * 8))
@@ -131,6 +138,7 @@ def test_a_dependency_on_the_job_of_another_server_is_refused(gpu01, home):
     assert "there is no job 7" in done.stderr
 
 
+@ON_BOTH_KINDS_OF_HOME
 def test_an_unusable_record_fails_no_submission(gpu01, gpu02, home):
     record = write_record(home, b"\xff\0" * 50000)
     assert [gpu01.submit(), gpu02.submit()] == [1, 2], "a damaged record is replaced"
@@ -144,11 +152,13 @@ def test_an_unusable_record_fails_no_submission(gpu01, gpu02, home):
     assert gpu01.submit(env={"HOME": str(home / "missing")}) == 4 and not (home / "missing").exists()
 
 
-@pytest.mark.parametrize("length", [0, 1], ids=["another program", "a crashed host"])
-def test_a_lock_that_stays_keeps_no_later_submission_waiting(gpu01, home, length):
-    record = write_record(home, b"7 gpu02\n")
+@pytest.mark.parametrize("byte, length", [(0, 0), (0, 1), (1, 1)], ids=["another program", "in turn", "in a write"])
+@ON_BOTH_KINDS_OF_HOME
+def test_a_lock_that_stays_keeps_no_later_submission_waiting(gpu01, home, byte, length):
+    gpu01.submit()
+    record = write_record(home, (home / FILE).read_bytes() + b"7 gpu02\n")
     with record.open("r+") as locked:
-        fcntl.lockf(locked, fcntl.LOCK_EX, length)
+        fcntl.lockf(locked, fcntl.LOCK_EX, length, byte)
         assert gpu01.submit() == 8
         harness.until(lambda: record.stat().st_ino != os.fstat(locked.fileno()).st_ino, "the record has no lock")
     assert record.read_text().startswith("8 gpu01") and "7 gpu02\n" in record.read_text()

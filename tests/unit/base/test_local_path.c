@@ -10,7 +10,7 @@
 #include <sys/syscall.h>
 
 #include "base/cleanup.h"
-#include "supervise/local_path.h"
+#include "base/location/local_path.h"
 
 static bool kernel_has_cached_lookups(void)
 {

@@ -1,11 +1,11 @@
 /*
  * local_path.h - looks at a path only as far as it is on the root file system.
  *
- * A network file system can hang, so a child process normally touches a job's paths. If the root
- * file system hangs, so does the supervisor, which may therefore look there itself.
+ * A network file system can hang, so a child process normally touches a user's paths. If the root
+ * file system hangs, so does the caller, which may therefore look there itself.
  */
-#ifndef DIVVY_SUPERVISE_LOCAL_PATH_H
-#define DIVVY_SUPERVISE_LOCAL_PATH_H
+#ifndef DIVVY_BASE_LOCATION_LOCAL_PATH_H
+#define DIVVY_BASE_LOCATION_LOCAL_PATH_H
 
 /*
  * Returns a descriptor for local_path_find, or -1. It asks only the kernel's cache, so it never

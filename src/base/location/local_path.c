@@ -1,4 +1,4 @@
-#include "supervise/local_path.h"
+#include "base/location/local_path.h"
 
 #include <errno.h>
 #include <fcntl.h>
