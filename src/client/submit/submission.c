@@ -167,7 +167,7 @@ static void prepend_options(struct script_options *found, const struct script_op
 {
     size_t n = first->count;
     ARRAY_ROOM(found->argv, found->alloc, found->count + n + 1);
-    ARRAY_ROOM(found->lines, found->lines_alloc, found->count + n);
+    ARRAY_ROOM(found->lines, found->lines_alloc, found->count + n + 1); /* never NULL */
     memmove(found->argv + n, found->argv, found->count * sizeof *found->argv);
     memmove(found->lines + n, found->lines, found->count * sizeof *found->lines);
     for (size_t i = 0; i < n; i++) {
