@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/fds.h"
 #include "base/file.h"
 #include "base/location/local_path.h"
@@ -109,8 +110,9 @@ static void replace_file(struct job_number_keeper *k, uint64_t number)
 /* In place, because the locks belong to this file. A crash can only cost numbers. */
 static void add_number(struct job_number_keeper *k, uint64_t number)
 {
-    for (int waited_ms = 0; !set_lock(k->fd, LOCK_REWRITE, F_WRLCK); waited_ms++) {
-        if (waited_ms > TURN_MS) {
+    int64_t until_us = clock_now().boot_us + (int64_t)TURN_MS * 1000;
+    while (!set_lock(k->fd, LOCK_REWRITE, F_WRLCK)) {
+        if (clock_now().boot_us > until_us) {
             replace_file(k, number);
             return;
         }
