@@ -1,6 +1,7 @@
 """One user's job numbers on servers that share their home directory."""
 
 import concurrent.futures
+import contextlib
 import fcntl
 import json
 import os
@@ -43,7 +44,9 @@ class Host:
 
 @pytest.fixture
 def home(box, request):
-    with tempfile.TemporaryDirectory(dir=getattr(request, "param", box.folder)) as folder:
+    """In the box, which outlives its jobs, unless a test without running jobs names a file system."""
+    place = getattr(request, "param", None)
+    with tempfile.TemporaryDirectory(dir=place) if place else contextlib.nullcontext(box.folder) as folder:
         pathlib.Path(folder, "my home").mkdir()
         yield pathlib.Path(folder, "my home")
 
