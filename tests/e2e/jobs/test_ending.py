@@ -257,7 +257,10 @@ worker.wait()
 
 def test_a_shell_that_is_slow_to_stop_does_not_hang_up_its_program(job):
     (job.work / "worker.py").write_text(WORKER)
-    shell = shutil.copy(sys.executable, job.work / "sh")
+    (job.work / "bin").mkdir()
+    shell = shutil.copy(sys.executable, job.work / "bin/sh")
+    # Leads the copy to the library of a Python that was installed under another prefix.
+    (job.work / "pyvenv.cfg").write_text(f"home = {pathlib.Path(sys.executable).resolve().parent}\n")
     path = attached(job, str(shell), "-c", SLOW_SHELL, sys.executable, pty=True, kill_grace_us=3600 * SECOND)
     client = Client(path, pty=True)
     pid = str(job.started()["tasks"][0]["process"]["pid"])

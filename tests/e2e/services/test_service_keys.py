@@ -171,7 +171,10 @@ def test_keys_that_another_user_can_read_admit_nobody(box):
     until(lambda: is_served(site.port, STRANGER, key=KEY), "the key is accepted")
 
 
+@needs("cgroup v2")
 def test_start_says_that_a_port_in_docker_stays_open(box):
+    harness.write_program(box.folder / "docker", "#!/bin/sh\nexit 1\n")  # no replica runs it
+    box.divvy.daemon_env["PATH"] = f"{box.folder}:{box.machine.env['PATH']}"
     site = Site(box, "docker: on\n")
     for tcp, network in (True, "host"), (False, "host"), (True, "none"):
         docker = {"container": "image", "container_runtime": "docker", "container_arg": [f"--network={network}"]}
