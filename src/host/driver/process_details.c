@@ -58,6 +58,7 @@ static enum client check_mappings(pid_t pid)
             return CLIENT_YES;
         any = true;
     }
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): auto_free frees the line */
     return any ? CLIENT_NO : CLIENT_UNKNOWN;
 }
 

@@ -53,6 +53,7 @@ int replica_secrets_from_stream(FILE *in, size_t count, char ***ret, struct err 
     for (size_t i = 0; i < count; i++) {
         ssize_t len = getdelim(&variable, &size, '\0', in);
         if (len <= 0 || variable[len - 1] || !strchr(variable, '=')) {
+            /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): auto_free frees the variable */
             strv_free(variables);
             return err_set(e, -EIO, "the container's runtime did not pass the secrets on stdin");
         }

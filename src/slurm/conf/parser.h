@@ -68,7 +68,7 @@ bool slurm_list_has(const char *list, const char *word);
 bool slurm_hostlist_for_each(const char *list, bool (*each)(const char *name, void *arg),
                              void *arg);
 
-/* Is `name` in the host list? */
-bool slurm_hostlist_has(const char *list, const char *name);
+/* Is `host` in the host list `names`? */
+bool slurm_hostlist_has(const char *names, const char *host);
 
 #endif

@@ -62,6 +62,7 @@ int backup_worker_read(struct backup_worker *w, json_t **ret, struct err *e)
 {
     auto_free char *line = NULL;
     size_t size = 0;
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): auto_free frees the line */
     *ret = getline(&line, &size, w->socket) > 0 ? json_loads(line, 0, NULL) : NULL;
     if (!*ret)
         return err_set(e, -EIO, "the backup process ended unexpectedly; repeat this command");
