@@ -1,4 +1,4 @@
-/* /etc is on the root file system of every host, and /proc never is. */
+/* /etc is on the root file system of most hosts, and /proc never is. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,6 +7,7 @@
 
 #include <fcntl.h>
 #include <linux/openat2.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 
 #include "base/cleanup.h"
@@ -19,6 +20,12 @@ static bool kernel_has_cached_lookups(void)
     return root >= 0;
 }
 
+static bool is_mount_point(const char *path)
+{
+    struct statx st;
+    return statx(AT_FDCWD, path, 0, 0, &st) == 0 && (st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
+}
+
 static void an_entry_is_found_at_every_level(void **)
 {
     assert_false(local_path_lacks_upward("/etc", "passwd"));
@@ -28,7 +35,10 @@ static void an_entry_is_found_at_every_level(void **)
 
 static void only_the_root_file_system_is_known_to_lack_it(void **)
 {
-    assert_int_equal(local_path_lacks_upward("/etc", "no such entry"), kernel_has_cached_lookups());
+    bool is_known = kernel_has_cached_lookups();
+    assert_int_equal(local_path_lacks_upward("/", "no such entry"), is_known);
+    assert_int_equal(local_path_lacks_upward("/etc", "no such entry"),
+                     is_known && !is_mount_point("/etc"));
     assert_false(local_path_lacks_upward("/proc/sys", "no such entry"));
     assert_false(local_path_lacks_upward("/etc/no such directory", "no such entry"));
 }
