@@ -10,6 +10,7 @@ import sys
 import pytest
 
 import harness
+import host
 from prometheus_text import scrape
 from services import free_port
 
@@ -29,7 +30,8 @@ def test_its_example_runs_a_job_on_a_slice(box, divvy, name):
         harness.run("cc", source, f"-I{harness.SOURCE}/src/libdivvy", f"-L{LIBRARY}", "-ldivvy", "-o", *program)
     assert harness.run(*program, env={**divvy.env, "LD_LIBRARY_PATH": str(LIBRARY)}).stdout == "job 1 ended with 0\n"
     assert [place["kind"] for place in divvy.show(1)["place"]] == ["slice"]
-    assert (box.folder / "hello.out").read_text() == "0\n"
+    device = "0" if host.has("device filter") else divvy.show(1)["place"][0]["uuid"]
+    assert (box.folder / "hello.out").read_text() == f"{device}\n"
 
 
 def test_its_script_reads_the_same_json_csv_and_exit_statuses(box, divvy):

@@ -42,7 +42,7 @@ def test_what_was_asked_for_is_shown_with_what_holds(divvy, out):
     assert (seen["mem_bytes"], seen["cpu_milli"]) == (512 << 20, 500)
     shown = divvy.run("show", job).stdout
     assert "512 MiB of RAM" in shown and "0.5 CPUs" in shown
-    assert ("memory" in seen["enforced"]) == ("memory (not enforced)" not in shown)
+    assert ("memory" in seen["enforced"]) == ("RAM (not enforced)" not in shown)
 
 
 @pytest.mark.root

@@ -52,7 +52,7 @@ def test_it_is_requeued_when_it_asked_for_that(box):
     runs = box.folder / "runs"
     runs.touch()
     job = divvy.submit("--slice", "2g.20gb", "--requeue-on-fault", "-o", "/dev/null", "--",
-                       "sh", "-c", f"divvy-probe | grep -o 'MIG-[-0-9a-f]*' >>{runs}; exec sleep 60")
+                       "sh", "-c", f"divvy-probe | grep -v ^CUDA_ | grep -o 'MIG-[-0-9a-f]*' >>{runs}; exec sleep 60")
     harness.until(runs.read_text, "the command has started")
     remove_slice(box, divvy.wait_state(job, "running")["place"][0]["gi"])
     # Count runs, not attempts: an attempt planned on a snapshot of the half-removed slice cannot

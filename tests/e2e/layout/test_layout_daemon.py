@@ -222,7 +222,7 @@ def test_jobs_share_an_instance_that_a_layout_divides(box, divvy):
     apply(box, "cards:\n- {card: gpu0, mode: slices, slices: [1c.3g.40gb@0.0, 1c.3g.40gb@0.1, 2g.20gb@4]}\n")
     before = slices(box)
     jobs = [divvy.submit("--slice", "1c.3g.40gb", "-o", box.folder / f"log{i}", "--", "sh", "-c",
-                         "echo $DIVVY_SLICES $(divvy-probe | grep -o 'MIG-[-0-9a-f]*'); "
+                         "echo $DIVVY_SLICES $(divvy-probe | grep -v ^CUDA_ | grep -o 'MIG-[-0-9a-f]*'); "
                          f"until [ -e {box.folder}/go ]; do sleep 0.05; done")
             for i in range(3)]
     for job in jobs[:2]:

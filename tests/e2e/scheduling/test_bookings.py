@@ -10,6 +10,7 @@ import pytest
 
 from clocks import WallClock
 from harness import PATIENCE, on_terminal, until
+from host import needs
 
 PROBE = ("--", "divvy-probe", "--quiet", "--mem", "1G", "--seconds", "600")
 CONFIG = """
@@ -72,6 +73,7 @@ def in_hours(hours):
 
 
 @pytest.mark.parametrize("gpus", [(), ("--gpus", "1")], ids=["no GPU", "a free GPU"])
+@needs("cgroups")  # without them, GPUs have no default CPUs
 def test_a_job_that_waits_for_the_cpus_of_a_booking_is_told_so(box, gpus):
     site, start = Site(box, "node: {cpus: 8}\n"), in_hours(1)
     site.book(start, "--gpus", "1", "--time", "2h", "--account", "course")

@@ -16,7 +16,8 @@ def submit(divvy, box, text, *options):
     return job, box.folder / "log"
 
 
-UUID = "$(divvy-probe | grep -oE -e GPU-[-0-9a-f]+ -e MIG-[-0-9a-f]+)"  # of the device that CUDA gives a process
+# Of the device that CUDA gives a process. Without a device filter, CUDA_VISIBLE_DEVICES has it too.
+UUID = "$(divvy-probe | grep -v ^CUDA_ | grep -oE -e GPU-[-0-9a-f]+ -e MIG-[-0-9a-f]+)"
 FOUR = "#SBATCH --gres=gpu:1g.10gb:4\n"
 
 

@@ -7,23 +7,17 @@
 
 #include <fcntl.h>
 #include <linux/openat2.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 
 #include "base/cleanup.h"
 #include "base/location/local_path.h"
 
-static bool kernel_has_cached_lookups(void)
+/* False on an old kernel, and for a mount point of any mount namespace. */
+static bool kernel_finds_at_once(const char *path)
 {
-    struct open_how how = { .flags = O_PATH, .resolve = RESOLVE_CACHED };
-    auto_close int root = (int)syscall(SYS_openat2, AT_FDCWD, "/", &how, sizeof how);
-    return root >= 0;
-}
-
-static bool is_mount_point(const char *path)
-{
-    struct statx st;
-    return statx(AT_FDCWD, path, 0, 0, &st) == 0 && (st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
+    struct open_how how = { .flags = O_PATH, .resolve = RESOLVE_CACHED | RESOLVE_NO_XDEV };
+    auto_close int found = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
+    return found >= 0;
 }
 
 static void an_entry_is_found_at_every_level(void **)
@@ -35,10 +29,9 @@ static void an_entry_is_found_at_every_level(void **)
 
 static void only_the_root_file_system_is_known_to_lack_it(void **)
 {
-    bool is_known = kernel_has_cached_lookups();
-    assert_int_equal(local_path_lacks_upward("/", "no such entry"), is_known);
+    assert_int_equal(local_path_lacks_upward("/", "no such entry"), kernel_finds_at_once("/"));
     assert_int_equal(local_path_lacks_upward("/etc", "no such entry"),
-                     is_known && !is_mount_point("/etc"));
+                     kernel_finds_at_once("/etc"));
     assert_false(local_path_lacks_upward("/proc/sys", "no such entry"));
     assert_false(local_path_lacks_upward("/etc/no such directory", "no such entry"));
 }
