@@ -185,6 +185,7 @@ def test_its_waiting_jobs_run(box, kept):
     assert [divvy.wait(job["id"])["state"] for job in waiting] == ["completed"] * 12
 
 
+@pytest.mark.root  # only the owner sees the values of a service's variables
 @releases_with("records.json")
 def test_its_backup_is_restored_with_its_copies_of_running_work(kept):
     """The services, the lease, the vGPU and the booking are newer than the backup. A booking has no copy."""
