@@ -98,7 +98,8 @@ def test_memory_that_is_freed_while_a_neighbor_is_created_disables_nothing(divvy
     job = divvy.submit(*on_gpu0, "sleep", "1000")
     divvy.wait_state(job, "running")
     box.machine.sim("fault", "gpu0", "leak:4096")
-    harness.until(lambda: card(divvy)["slices"][0]["mem_used_bytes"] >= 4 << 30, "divvyd has seen the memory")
+    # A new slice's memory is null until the next snapshot.
+    harness.until(lambda: (card(divvy)["slices"][0]["mem_used_bytes"] or 0) >= 4 << 30, "divvyd has seen the memory")
     worker = int(harness.run("pgrep", "-P", divvy.daemon.pid, "-x", "divvyd-act").stdout)
     os.kill(worker, signal.SIGSTOP)
     try:
