@@ -107,14 +107,15 @@ def test_what_counts_on_a_closed_door_is_refused(private, bind):
 
 def test_jobs_run_wait_their_turn_and_are_cancelled(private):
     first = private.submit("--gpus", "2", "--", "sh", "-c", "id -u; echo $CUDA_VISIBLE_DEVICES; exec sleep 1000")
-    private.wait_state(first, "running")
+    output = private.root.parent / f"divvy-{first}.out"
+    until(lambda: output.exists() and "GPU-" in output.read_text(), "it has printed its GPUs")
     second = private.submit("--slice", "1g.10gb", "--", "sh", "-c", "echo $CUDA_VISIBLE_DEVICES; exit 7")
     assert private.show(second)["state"] == "pending"
     private.run("cancel", str(first))
     assert private.wait(first)["state"] == "cancelled"
     ended = private.wait(second)
     assert (ended["state"], ended["exit_status"]) == ("failed", 7)
-    said = (private.root.parent / f"divvy-{first}.out").read_text().split()
+    said = output.read_text().split()
     assert said[0] == str(UID) and said[1].count("GPU-") == 2
     assert "MIG-" in (private.root.parent / f"divvy-{second}.out").read_text()
 

@@ -627,8 +627,7 @@ def test_limits_of_a_supervisor_that_died_are_taken_away(attempt, limiter):
     tasks = [str(task["process"]["pid"]) for task in attempt.started()["tasks"]]
     attempt.process.kill()
     attempt.process.wait()
-    harness.kill_all(attempt.alive)
-    harness.until(lambda: not any(map(harness.lives, tasks)), "the tasks have left their cgroups")
+    harness.kill_all(lambda: map(int, filter(harness.lives, tasks)))  # attempt.alive sees them only after exec
     subprocess.run([SUPERVISE, "--unlimit", attempt.dir], check=True)
     assert seen(attempt) == lines(4 << 30) + lines(0)
     (attempt.dir / "started").unlink()  # as if it had died before that
