@@ -1,6 +1,7 @@
 """divvy verify --all: every check passes on a sound host, fails on its own defect, and changes nothing."""
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -263,6 +264,21 @@ def test_a_shim_that_limits_nothing_fails(box):
     status, checks = verify_all(box)
     assert (status, having("broken", checks)) == (16, {"shim"}) and "a process saw 1" in checks["shim"]["seen"]
     assert checks["slice"]["result"] == "does not apply" and checks["slice"]["seen"] == "gpu0: it has no MIG"
+
+
+@pytest.mark.slow
+def test_a_second_libcuda_that_bypasses_the_shim_is_named_as_the_cause(box):
+    require("mounts")  # without them, the shim comes first in the search path
+    serve(box, "t4")
+    other, usual = box.folder / "compat", box.machine.env["LD_LIBRARY_PATH"]
+    other.mkdir()
+    shutil.copy(harness.PROGRAMS / "sim/lib/libcuda.so.1", other)
+    box.machine.env["LD_LIBRARY_PATH"] = f"{other}:{usual}"
+    status, checks = verify_all(box)
+    assert (status, having("broken", checks)) == (16, {"shim"})
+    assert "check for another libcuda.so.1 in LD_LIBRARY_PATH" in checks["shim"]["seen"]
+    box.machine.env["LD_LIBRARY_PATH"] = usual
+    assert not having("broken", verify_all(box)[1])
 
 
 def test_vgpu_types_are_only_listed(box):

@@ -35,6 +35,8 @@ static void add_probe_defect(struct text *t, const json_t *probe, const char *gp
     } else if (total != VERIFY_SHIM_SHARE_BYTES) {
         text_add(t, "a process saw ");
         text_add_size(t, total);
+        if (total > VERIFY_SHIM_SHARE_BYTES)
+            text_add(t, "; check for another libcuda.so.1 in LD_LIBRARY_PATH");
     } else if (!number_of(probe, "taken_bytes")) {
         text_add(t, "a process got no memory");
     }
