@@ -9,7 +9,7 @@
 
 /*
  * Returns a descriptor for local_path_find, or -1. It asks only the kernel's cache, so it never
- * blocks. An old kernel finds nothing.
+ * blocks. An old kernel finds nothing, and none passes a mount point of any mount namespace.
  */
 int local_path_open_directory(const char *absolute_path);
 
