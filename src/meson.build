@@ -39,7 +39,7 @@ subdir('cmd')
 # Programs are declared here, so that they are built into one directory and find each other.
 divvy_sim = executable('divvy-sim', 'sim/command/command.c', dependencies: sim_command_dep, install: true)
 executable('divvy-probe', 'sim/probe/probe.c', 'sim/probe/probe_cuda_loader.c', 'sim/probe/probe_load.c',
-  'sim/probe/probe_nodes.c',
+  'sim/probe/probe_nodes.c', 'sim/probe/probe_pattern.c',
   include_directories: src_inc, dependencies: [cuda_work_dep, jansson_dep],
   install: true)
 # Static, because one starts for every attempt and dynamic loading is half of its start-up time.

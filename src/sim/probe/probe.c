@@ -13,16 +13,19 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "host/cuda/cuda_work.h"
 #include "sim/probe/probe_cuda_loader.h"
 #include "sim/probe/probe_load.h"
 #include "sim/probe/probe_nodes.h"
+#include "sim/probe/probe_pattern.h"
 
 DEFINE_AUTO_PTR(json_t, json_decref);
 
 #define PIECE_MIN (UINT64_C(16) << 20)            /* --check: the smallest allocation to try */
 #define SYSTEM_MEMORY_TAKEN (UINT64_C(256) << 20) /* --check on a GPU that uses system memory */
+#define DEFAULT_BYTES (UINT64_C(2) << 20)         /* for --pattern and --managed */
 
 struct options {
     uint64_t mem_bytes;
@@ -37,6 +40,7 @@ struct options {
     bool report;
     bool enumerate, speed;
     bool get_proc_address;
+    bool pattern, managed, until_eof;
 };
 
 struct seen {
@@ -134,7 +138,8 @@ static void print_json(const struct seen *seen, int count, const struct options 
 
 static bool holds_device(const struct options *o)
 {
-    return o->mem_bytes || o->mem_percent || o->seconds > 0 || o->report;
+    bool lasts = o->seconds > 0 || o->load.steps || o->until_eof;
+    return lasts || o->mem_bytes || o->mem_percent || o->report;
 }
 
 /* The device to hold comes last and stays open, so an observer never sees the process leave it. */
@@ -166,24 +171,78 @@ struct outcome {
     struct probe_load_result load;
 };
 
+/* Waits for the time, or for input, which it drops. True at the end of standard input. */
+static bool input_ends_within(int64_t ns)
+{
+    char dropped[64];
+    struct pollfd in = { .fd = STDIN_FILENO, .events = POLLIN };
+    int64_t ms = ns / 1000000 + 1;
+    return poll(&in, 1, ms > 60000 ? 60000 : (int)ms) > 0 &&
+           read(STDIN_FILENO, dropped, sizeof dropped) <= 0;
+}
+
+static int hold_until_eof(struct probe_pattern *pattern)
+{
+    int rc = 0;
+    puts("ready");
+    (void)fflush(stdout); /* main checks for write errors */
+    while (!rc && !input_ends_within(PATTERN_PERIOD_NS))
+        rc = probe_pattern_check_if_due(pattern);
+    return rc;
+}
+
+static int hold_idle(struct probe_pattern *pattern, int64_t duration_ns)
+{
+    int rc = 0;
+    int64_t end_ns = probe_now_ns() + duration_ns;
+    for (int64_t left_ns = duration_ns; !rc && left_ns > 0; left_ns = end_ns - probe_now_ns()) {
+        probe_sleep_ns(pattern->bytes && left_ns > PATTERN_PERIOD_NS ? PATTERN_PERIOD_NS : left_ns);
+        rc = probe_pattern_check_if_due(pattern);
+    }
+    return rc;
+}
+
+static int hold(const struct options *o, int device, struct probe_pattern *pattern,
+                struct probe_load_result *ret)
+{
+    int64_t duration_ns = (int64_t)(o->seconds * 1e9);
+    if (o->until_eof)
+        return hold_until_eof(pattern);
+    if (!o->load.percent)
+        return hold_idle(pattern, duration_ns);
+    struct probe_load load = o->load;
+    load.after_batch = probe_pattern_check_if_due;
+    load.data = pattern;
+    return probe_load_run(device, &load, duration_ns, ret);
+}
+
+static int allocate(const struct options *o, uint64_t bytes, CUdeviceptr *ret)
+{
+    return probe_check(o->managed ? cuda.memory_alloc_managed(ret, bytes, CU_MEM_ATTACH_GLOBAL)
+                                  : cuda.memory_alloc(ret, bytes),
+                       "allocating memory");
+}
+
 static int use_device(const struct options *o, struct outcome *ret)
 {
     int device;
     CUdeviceptr address = 0;
+    struct probe_pattern pattern = {};
     int rc = probe_check(cuda.device_get(&device, (int)o->device), "opening the device");
     if (!rc)
         rc = probe_check(cuda.device_total(&ret->total_bytes, device), "asking for the memory");
     uint64_t bytes = bytes_to_hold(o, ret->total_bytes);
     if (!rc && bytes)
-        rc = probe_check(cuda.memory_alloc(&address, bytes), "allocating memory");
+        rc = allocate(o, bytes, &address);
+    if (!rc && o->pattern)
+        rc = probe_pattern_write(address, bytes, &pattern);
     ret->held_bytes = address ? bytes : 0;
     /* Only now, so that a reader of the list knows that the memory is held. main checks errors. */
     (void)fflush(stdout);
-    int64_t duration_ns = (int64_t)(o->seconds * 1e9);
-    if (!rc && o->load.percent)
-        rc = probe_load_run(device, &o->load, duration_ns, &ret->load);
-    else if (!rc)
-        probe_sleep_ns(duration_ns);
+    if (!rc)
+        rc = hold(o, device, &pattern, &ret->load);
+    if (!rc)
+        rc = probe_pattern_check(&pattern);
     if (!rc && address)
         rc = probe_check(cuda.memory_free(address), "giving memory back");
     return rc; /* the context is destroyed at exit */
@@ -296,14 +355,9 @@ static int take_all(int ordinal, uint64_t most, uint64_t *ret_taken, bool *ret_r
 static void wait_for_end_of_input(double seconds)
 {
     int64_t end = probe_now_ns() + (int64_t)(seconds * 1e9);
-    char dropped[64];
-    for (int64_t left = end - probe_now_ns(); left > 0; left = end - probe_now_ns()) {
-        struct pollfd in = { .fd = STDIN_FILENO, .events = POLLIN };
-        int64_t left_ms = left / 1000000 + 1;
-        int n = poll(&in, 1, left_ms > 60000 ? 60000 : (int)left_ms);
-        if (n > 0 && read(STDIN_FILENO, dropped, sizeof dropped) <= 0)
+    for (int64_t left = end - probe_now_ns(); left > 0; left = end - probe_now_ns())
+        if (input_ends_within(left))
             return;
-    }
 }
 
 /* Always prints one line of JSON: a failure is part of the result. */
@@ -422,9 +476,18 @@ static int probe(const struct options *o)
 static const struct argp_option option_table[] = {
     { "mem", 'm', "SIZE", 0, "allocate this much memory, like 6G, or 90% of the total", 0 },
     { "seconds", 's', "N", 0, "hold it for N seconds", 0 },
+    { "steps", 'n', "N", 0, "hold the memory until N kernels have run, however long that takes",
+      0 },
+    { "until-eof", 'u', NULL, 0,
+      "print the line 'ready', and hold the memory until the end of standard input", 0 },
+    { "pattern", 'p', NULL, 0,
+      "write a pattern into the memory (default: 2M), and check it ten times a second and at the "
+      "end",
+      0 },
+    { "managed", 'M', NULL, 0, "allocate managed memory (default: 2M)", 0 },
     { "load", 'l', "PERCENT", 0, "keep the device busy for this percentage of the time", 0 },
     { "kernel-us", 'k', "N", 0,
-      "the length of each kernel of --load, in microseconds (default: 1000)", 0 },
+      "the length of each kernel of --load or --steps, in microseconds (default: 1000)", 0 },
     { "wait", 'w', NULL, 0, "wait for each kernel before launching the next", 0 },
     { "report", 'r', NULL, 0,
       "finally print a line of JSON with busy_percent, the GPU time received", 0 },
@@ -465,6 +528,49 @@ static int take_memory(const char *arg, struct options *o, struct err *e)
     return text_parse_u64(number, 1, 1000, "the percentage of --mem", &o->mem_percent, e);
 }
 
+static bool take_flag(int key, struct options *o)
+{
+    const struct {
+        int key;
+        bool *value;
+    } flags[] = {
+        { 'w', &o->load.wait_for_each },
+        { 'r', &o->report },
+        { 'g', &o->get_proc_address },
+        { 'j', &o->json },
+        { 'q', &o->quiet },
+        { 'c', &o->check },
+        { 'p', &o->pattern },
+        { 'M', &o->managed },
+        { 'u', &o->until_eof },
+    };
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
+        if (flags[i].key == key) {
+            *flags[i].value = true;
+            return true;
+        }
+    return false;
+}
+
+static void finish_options(struct options *o, struct argp_state *state)
+{
+    bool needs_memory = o->pattern || o->managed;
+    bool only_holds = needs_memory || o->until_eof || o->load.steps;
+    if (o->check && o->report)
+        argp_error(state, "--check and --report exclude each other");
+    if ((o->check || o->enumerate) && only_holds)
+        argp_error(state,
+                   "--check and --enumerate exclude --pattern, --managed, --steps and --until-eof");
+    if ((o->seconds > 0) + (o->load.steps > 0) + o->until_eof > 1)
+        argp_error(state, "--seconds, --steps and --until-eof exclude each other");
+    if (o->until_eof && o->load.percent)
+        argp_error(state, "--until-eof and --load exclude each other");
+    if (o->load.steps && !o->load.percent)
+        o->load.percent = 100;
+    if (needs_memory && !o->mem_bytes && !o->mem_percent)
+        o->mem_bytes = DEFAULT_BYTES;
+}
+
 static error_t take_option(int key, char *arg, struct argp_state *state)
 {
     struct options *o = state->input;
@@ -483,26 +589,11 @@ static error_t take_option(int key, char *arg, struct argp_state *state)
     case 'k':
         rc = text_parse_u64(arg, 1, 60000000, "--kernel-us", &o->load.kernel_us, &e);
         break;
-    case 'w':
-        o->load.wait_for_each = true;
-        break;
-    case 'r':
-        o->report = true;
-        break;
-    case 'g':
-        o->get_proc_address = true;
+    case 'n':
+        rc = text_parse_u64(arg, 1, 1000000000, "--steps", &o->load.steps, &e);
         break;
     case 'd':
         rc = text_parse_u64(arg, 0, 63, "--device", &o->device, &e);
-        break;
-    case 'j':
-        o->json = true;
-        break;
-    case 'q':
-        o->quiet = true;
-        break;
-    case 'c':
-        o->check = true;
         break;
     case 'e':
         if (arg && strcmp(arg, "speed") != 0)
@@ -519,11 +610,10 @@ static error_t take_option(int key, char *arg, struct argp_state *state)
         argp_error(state, "unexpected argument '%s'", arg);
         break;
     case ARGP_KEY_END:
-        if (o->check && o->report)
-            argp_error(state, "--check and --report exclude each other");
+        finish_options(o, state);
         break;
     default:
-        return ARGP_ERR_UNKNOWN;
+        return take_flag(key, o) ? 0 : ARGP_ERR_UNKNOWN;
     }
     if (rc < 0)
         argp_error(state, "%s", e.text);
@@ -538,8 +628,8 @@ int main(int argc, char **argv)
         "",
         "Show the GPUs that a CUDA program sees here, and optionally use one.\vWithout options it "
         "only lists them. Error numbers are CUDA's own.\n\nExit status: 0 success, 1 a CUDA error, "
-        "2 out of memory (CUDA error 2), 3 no device (CUDA error 100), 4 no libcuda.so.1, 64 usage "
-        "error.",
+        "2 out of memory (CUDA error 2), 3 no device (CUDA error 100), 4 no libcuda.so.1, "
+        "5 the pattern is damaged, 64 usage error.",
         NULL,
         NULL,
         NULL

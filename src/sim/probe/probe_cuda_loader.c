@@ -28,7 +28,10 @@ static const struct symbol {
     { &cuda.synchronize, "cuCtxSynchronize", "", 2000, false },
     { &cuda.memory_info, "cuMemGetInfo", "_v2", 3020, false },
     { &cuda.memory_alloc, "cuMemAlloc", "_v2", 3020, false },
+    { &cuda.memory_alloc_managed, "cuMemAllocManaged", "", 6000, false },
     { &cuda.memory_free, "cuMemFree", "_v2", 3020, false },
+    { &cuda.copy_to_device, "cuMemcpyHtoD", "_v2", 3020, false },
+    { &cuda.copy_to_host, "cuMemcpyDtoH", "_v2", 3020, false },
     { &cuda.module_load, "cuModuleLoadData", "", 2000, false },
     { &cuda.module_function, "cuModuleGetFunction", "", 2000, false },
     { &cuda.launch, "cuLaunchKernel", "", 4000, false },
@@ -54,6 +57,14 @@ static int exit_code(CUresult error)
                                                : EXIT_OTHER;
 }
 
+int probe_fail(int status, const char *message)
+{
+    (void)snprintf(last_error, sizeof last_error, "%s", message); /* may truncate */
+    (void)fflush(stdout); /* keeps the order if both go to one file; main checks for errors */
+    fprintf(stderr, "divvy-probe: %s\n", last_error);
+    return status;
+}
+
 int probe_check(CUresult error, const char *doing)
 {
     const char *name = NULL;
@@ -62,11 +73,10 @@ int probe_check(CUresult error, const char *doing)
         return 0;
     (void)cuda.error_name(error, &name); /* NULL for an unknown error */
     (void)cuda.error_text(error, &text);
-    (void)snprintf(last_error, sizeof last_error, "CUDA error %d (%s) while %s: %s", error,
+    char message[sizeof last_error];
+    (void)snprintf(message, sizeof message, "CUDA error %d (%s) while %s: %s", error,
                    name ? name : "?", doing, text ? text : "no description"); /* may truncate */
-    (void)fflush(stdout); /* keeps the order if both go to one file; main checks for errors */
-    fprintf(stderr, "divvy-probe: %s\n", last_error);
-    return exit_code(error);
+    return probe_fail(exit_code(error), message);
 }
 
 /* The older function ignores the last argument. */

@@ -10,6 +10,7 @@ enum {
     EXIT_MEMORY = 2,
     EXIT_NO_DEVICE = 3,
     EXIT_NO_LIBRARY = 4,
+    EXIT_DAMAGED = 5,
 };
 
 extern struct probe_cuda {
@@ -27,7 +28,10 @@ extern struct probe_cuda {
     CUresult (*synchronize)(void);
     CUresult (*memory_info)(size_t *free_bytes, size_t *total_bytes);
     CUresult (*memory_alloc)(CUdeviceptr *address, size_t bytes);
+    CUresult (*memory_alloc_managed)(CUdeviceptr *address, size_t bytes, unsigned flags);
     CUresult (*memory_free)(CUdeviceptr address);
+    CUresult (*copy_to_device)(CUdeviceptr to, const void *from, size_t bytes);
+    CUresult (*copy_to_host)(void *to, CUdeviceptr from, size_t bytes);
     CUresult (*module_load)(CUmodule *module, const void *image);
     CUresult (*module_function)(CUfunction *function, CUmodule module, const char *name);
     CUresult (*launch)(CUfunction function, unsigned gx, unsigned gy, unsigned gz, unsigned bx,
@@ -45,6 +49,8 @@ extern struct probe_cuda {
 int probe_cuda_open(bool get_proc_address);
 /* Prints a CUDA error and returns its exit code; 0 if there is no error. */
 int probe_check(CUresult error, const char *doing);
+/* Prints another error, and returns `status`. */
+int probe_fail(int status, const char *message);
 /* The last error message, or "". */
 const char *probe_cuda_last_error(void);
 

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #define PERIOD_NS INT64_C(100000000) /* one busy/idle cycle, and the work that is queued ahead */
+#define UNLIMITED_NS (INT64_MAX / 2)
 #define BATCHES_MAX 10
 #define BLOCK_THREADS 128
 
@@ -45,6 +46,7 @@ struct run {
     CUevent start;
     struct batch batches[BATCHES_MAX];
     size_t batch_count;
+    uint64_t launched;
     struct probe_load_result result;
 };
 
@@ -89,6 +91,11 @@ static int prepare(struct run *r, CUdevice device)
     return rc;
 }
 
+static bool has_work(const struct run *r)
+{
+    return r->load->steps ? r->launched < r->load->steps : probe_now_ns() < r->end_ns;
+}
+
 /* A launch may block, so the time is checked after each. */
 static int launch_batch(struct run *r, struct batch *b)
 {
@@ -101,7 +108,8 @@ static int launch_batch(struct run *r, struct batch *b)
         if (!rc && r->load->wait_for_each)
             rc = probe_check(cuda.synchronize(), "waiting for the kernel");
         b->kernels++;
-    } while (!rc && (int64_t)b->kernels * r->kernel_ns < r->batch_ns && probe_now_ns() < r->end_ns);
+        r->launched++;
+    } while (!rc && (int64_t)b->kernels * r->kernel_ns < r->batch_ns && has_work(r));
     return rc ? rc : probe_check(cuda.event_record(b->end, NULL), "recording an event");
 }
 
@@ -140,17 +148,19 @@ static int run_batches(struct run *r)
     int rc = probe_check(cuda.event_record(r->start, NULL), "recording an event");
     int64_t due_ns = probe_now_ns();
     r->end_ns = due_ns + r->duration_ns;
-    while (!rc && probe_now_ns() < r->end_ns) {
+    while (!rc && has_work(r)) {
         rc = launch_batch(r, &r->batches[next]);
         if (rc)
             break;
         pace(r, &r->batches[next], &due_ns);
         next = (next + 1) % r->batch_count;
         rc = finish_batch(r, &r->batches[next]);
+        if (!rc && r->load->after_batch)
+            rc = r->load->after_batch(r->load->data);
     }
     for (size_t i = 0; !rc && i < r->batch_count; i++)
         rc = finish_batch(r, &r->batches[(next + i) % r->batch_count]);
-    if (!rc && r->result.elapsed_ns < r->duration_ns)
+    if (!rc && !r->load->steps && r->result.elapsed_ns < r->duration_ns)
         r->result.elapsed_ns = r->duration_ns; /* it was idle at the end */
     return rc;
 }
@@ -158,7 +168,7 @@ static int run_batches(struct run *r)
 int probe_load_run(CUdevice device, const struct probe_load *load, int64_t duration_ns,
                    struct probe_load_result *ret)
 {
-    struct run r = { .load = load, .duration_ns = duration_ns };
+    struct run r = { .load = load, .duration_ns = load->steps ? UNLIMITED_NS : duration_ns };
     plan_batches(&r);
     int rc = prepare(&r, device);
     if (!rc)

@@ -13,7 +13,10 @@
 struct probe_load {
     uint64_t percent; /* 1 to 100 */
     uint64_t kernel_us;
+    uint64_t steps; /* unless 0: run this many kernels, whatever the time */
     bool wait_for_each;
+    int (*after_batch)(void *data); /* may be NULL; an exit code other than 0 ends the run */
+    void *data;
 };
 
 /* Up to the first event at or after the end; the work that was queued beyond it is not counted. */

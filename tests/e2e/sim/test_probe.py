@@ -45,7 +45,8 @@ def test_a_failure_is_reported_too(machine):
     assert "lacks cuGetProcAddress" in report(machine, "--get-proc-address", status=4)["error"]
 
 
-@pytest.mark.parametrize("options", ["--mem 0%", "--mem %", "--kernel-us 0", "--check --report"])
+@pytest.mark.parametrize("options", ["--mem 0%", "--mem %", "--kernel-us 0", "--check --report", "--steps 0",
+                                     "--steps 1 --seconds 1", "--until-eof --load 5", "--check --pattern"])
 def test_invalid_options_are_rejected(machine, options):
     assert probe(machine, options).returncode == 64
 
