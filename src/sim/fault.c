@@ -65,6 +65,12 @@ static const char *const fabric_words[] = {
     [SIM_FABRIC_FAILED] = "fabric:failed",
 };
 
+static const char *const call_words[SIM_CHECKPOINT_CALLS] = {
+    [SIM_CALL_LOCK] = "lock",           [SIM_CALL_CHECKPOINT] = "checkpoint",
+    [SIM_CALL_RESTORE] = "restore",     [SIM_CALL_UNLOCK] = "unlock",
+    [SIM_CALL_GET_STATE] = "get-state",
+};
+
 /* The instance and process that an error affects: the "@3.0,pid=4711" after its number. */
 struct victim {
     uint32_t gi, ci; /* SIM_NO_INSTANCE: the whole GPU, or the whole GPU instance */
@@ -218,6 +224,33 @@ static bool set_bit(struct sim_gpu *c, const char *words)
     return false;
 }
 
+/* Parses `prefix` and a word of call_words. */
+static bool set_call(const char *words, const char *prefix, uint32_t *calls)
+{
+    if (!take_word(&words, prefix))
+        return false;
+    for (uint32_t i = 0; i < SIM_CHECKPOINT_CALLS; i++)
+        if (strcmp(words, call_words[i]) == 0) {
+            *calls |= 1u << i;
+            return true;
+        }
+    return false;
+}
+
+static bool set_checkpoint(struct sim_checkpoint_faults *f, const char *words)
+{
+    if (!take_word(&words, "checkpoint-"))
+        return false;
+    if (strcmp(words, "corrupts") == 0) {
+        f->corrupts = true;
+        return true;
+    }
+    if (set_call(words, "fails:", &f->fails) || set_call(words, "hangs:", &f->hangs))
+        return true;
+    return takes_number(words, "ms", 3600000, &f->ms_per_gib, NULL) ||
+           takes_number(words, "ram", 1024, &f->mib_per_gib, NULL);
+}
+
 static void clear(struct sim_gpu *c)
 {
     c->faults = 0;
@@ -226,6 +259,7 @@ static void clear(struct sim_gpu *c)
     c->leak_mib = 0;
     c->slow_start_ms = 0;
     c->host_pid = 0;
+    c->checkpoint = (struct sim_checkpoint_faults){};
     c->vgpu.pci_driver = SIM_PCI_NVIDIA;
     c->vgpu.sriov_failures = 0;
     c->fabric = SIM_FABRIC_READY;
@@ -241,7 +275,7 @@ int sim_fault_set(struct sim_state *st, uint32_t gpu, const char *words, struct 
     uint32_t n;
     if (set_bit(c, words) || set_recovery(c, words) || set_fabric(c, words))
         return 0;
-    if (set_pci_driver(st, gpu, words))
+    if (set_pci_driver(st, gpu, words) || set_checkpoint(&c->checkpoint, words))
         return 0;
     if (takes_number(words, "xid", 100000, &n, &v))
         return raise_xid(st, gpu, n, &v, e);
@@ -279,6 +313,20 @@ static void add_number(struct text *t, const char *word, uint32_t n)
         text_addf(t, "%s%s:%u", t->len ? " " : "", word, n);
 }
 
+static void add_checkpoint(struct text *t, const struct sim_checkpoint_faults *f)
+{
+    add_number(t, "checkpoint-ms", f->ms_per_gib);
+    add_number(t, "checkpoint-ram", f->mib_per_gib);
+    for (uint32_t i = 0; i < SIM_CHECKPOINT_CALLS; i++) {
+        if (f->fails >> i & 1)
+            text_addf(t, "%scheckpoint-fails:%s", t->len ? " " : "", call_words[i]);
+        if (f->hangs >> i & 1)
+            text_addf(t, "%scheckpoint-hangs:%s", t->len ? " " : "", call_words[i]);
+    }
+    if (f->corrupts)
+        text_addf(t, "%scheckpoint-corrupts", t->len ? " " : "");
+}
+
 void sim_fault_format(const struct sim_gpu *c, struct text *ret)
 {
     for (size_t i = 0; i < ARRAY_LEN(fault_words); i++)
@@ -292,6 +340,7 @@ void sim_fault_format(const struct sim_gpu *c, struct text *ret)
     add_number(ret, "slow-start", c->slow_start_ms);
     add_number(ret, "host-pids", c->host_pid);
     add_number(ret, "sriov-fails", c->vgpu.sriov_failures);
+    add_checkpoint(ret, &c->checkpoint);
     if (c->vgpu.pci_driver)
         text_addf(ret, "%sdriver:%s", ret->len ? " " : "", sim_pci_driver_name(c->vgpu.pci_driver));
     if (c->fabric)

@@ -138,6 +138,7 @@ void sim_reboot(struct sim_state *st, const struct sim_gpu_model *gpu_models)
         c->slow_ms = 0;
         c->fail_create_nth = 0;
         c->last_xid = 0;
+        c->checkpoint = (struct sim_checkpoint_faults){};
     }
 }
 

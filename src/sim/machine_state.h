@@ -115,6 +115,25 @@ struct sim_errors {
     uint32_t recovery;               /* the NVML_GPU_RECOVERY_* action that is required */
 };
 
+/* The functions of host/cuda/checkpoint.h. */
+enum sim_checkpoint_call : uint32_t {
+    SIM_CALL_LOCK,
+    SIM_CALL_CHECKPOINT,
+    SIM_CALL_RESTORE,
+    SIM_CALL_UNLOCK,
+    SIM_CALL_GET_STATE,
+    SIM_CHECKPOINT_CALLS
+};
+
+/* How they behave for the processes of a GPU. */
+struct sim_checkpoint_faults {
+    uint32_t ms_per_gib;  /* the time of the copy to RAM */
+    uint32_t mib_per_gib; /* the RAM that the copy takes; 0: the default */
+    uint32_t fails;       /* one bit for each enum sim_checkpoint_call */
+    uint32_t hangs;       /* likewise */
+    bool corrupts;        /* the memory comes back with flipped bits */
+};
+
 #define SIM_RENAMES_MAX 4
 
 /* A profile that a driver version names differently from the GPU model file. */
@@ -152,6 +171,7 @@ struct sim_gpu {
     uint32_t leak_mib;        /* used by no process, on the GPU and on each slice */
     uint32_t slow_start_ms;   /* delay of nvmlInit while persistence mode is off */
     uint32_t host_pid;        /* reported for every process; 0: see sim_reported_pid */
+    struct sim_checkpoint_faults checkpoint;
     enum sim_fabric fabric;
     uint32_t last_xid;    /* 0: none yet */
     uint32_t uuid_series; /* of the loaded driver */

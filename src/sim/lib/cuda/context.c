@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "sim/lib/cuda/checkpoint/channel.h"
 #include "sim/lib/cuda/graph/capture.h"
 #include "sim/lib/cuda/work_queue.h"
 #include "sim/lib/cuda/mps_client.h"
@@ -27,6 +28,7 @@ static CUresult activate(CUcontext c)
         c->state.active = true;
         memcpy(c->state.limits, limits, sizeof limits);
         c->device->use.active_contexts++;
+        checkpoint_channel_open(); /* a forked child need not call cuInit */
     }
     return rc;
 }

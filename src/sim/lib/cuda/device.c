@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/text.h"
+#include "sim/lib/cuda/checkpoint/channel.h"
 #include "sim/lib/cuda/mps_client.h"
 #include "sim/cgroup_memory_limits.h"
 #include "sim/mig_placement.h"
@@ -28,7 +29,7 @@ static struct {
     uint32_t cuda_version;
     size_t count;
     struct device *devices;
-    struct sim_holder holder; /* until the process exits */
+    struct sim_holder holder; /* until the process exits or is checkpointed */
 } cuda;
 
 uint32_t device_count(void)
@@ -239,12 +240,17 @@ uint32_t entry_gpus(const struct entry_call *call)
     return gpus;
 }
 
-static void hold_visible_gpus(void)
+void device_open_nodes(void)
 {
     if (!(machine_host(library_machine()).mig_traits & SIM_HOLDERS))
         return;
     for (size_t i = 0; i < cuda.count; i++)
         sim_holder_add(&cuda.holder, library_machine(), cuda.devices[i].place.ordinal);
+}
+
+void device_close_nodes(void)
+{
+    sim_holder_done(&cuda.holder);
 }
 
 CUDA(cuInit, unsigned int flags)
@@ -253,8 +259,10 @@ CUDA(cuInit, unsigned int flags)
         return CUDA_ERROR_INVALID_VALUE;
     CUresult rc = cuda.ready ? CUDA_SUCCESS : initialise();
     cuda.ready = rc == CUDA_SUCCESS;
-    if (cuda.ready)
-        hold_visible_gpus();
+    if (cuda.ready) {
+        device_open_nodes();
+        checkpoint_channel_open();
+    }
     library_unlock();
     for (uint32_t i = 0; rc == CUDA_SUCCESS && i < device_count(); i++) {
         struct sim_gpu gpu;

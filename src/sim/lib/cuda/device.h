@@ -62,6 +62,9 @@ uint32_t device_multiprocessors(const struct device *d);
 uint32_t device_resident_blocks(const struct device *d, uint32_t threads, size_t shared_bytes);
 /* Fails after a reboot, or the loss of the device's GPU or instance. */
 CUresult device_check(struct device *d);
+/* The nodes of the visible GPUs, if the machine has holders (sim/gpu_holders.h). */
+void device_open_nodes(void);
+void device_close_nodes(void);
 
 /* ---- device_use.c ---- */
 
@@ -74,6 +77,10 @@ void device_add_managed(struct device *d, int64_t bytes);
 void device_set_load(struct device *d, uint32_t load_percent);
 /* The free and total bytes that this process is shown. */
 CUresult device_memory_info(const struct device *d, size_t *ret_free, size_t *ret_total);
+/* For a checkpoint: gives up the memory on all devices, but remembers its size. */
+void device_leave_all(void);
+/* Takes that memory again. On failure, nothing changes. */
+CUresult device_return_to_all(void);
 /* In a forked child: drops the parent's uses. */
 void device_forget_all(void);
 

@@ -129,6 +129,17 @@ CUresult device_memory_info(const struct device *d, size_t *ret_free, size_t *re
     return CUDA_SUCCESS;
 }
 
+void device_leave_all(void)
+{
+    if (registration)
+        (void)sim_registration_set(registration, NULL, 0, NULL); /* only if the machine is down */
+}
+
+CUresult device_return_to_all(void)
+{
+    return register_all();
+}
+
 void device_forget_all(void)
 {
     static __attribute__((used)) struct device_use inherited[VISIBLE_MAX]; /* for leak checkers */

@@ -1,12 +1,16 @@
 #include "sim/lib/cuda/exports_and_handles.h"
 
 #include <pthread.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/map.h"
+#include "sim/lib/cuda/checkpoint/channel.h"
+#include "sim/lib/cuda/checkpoint/target.h"
 #include "sim/lib/cuda/graph/capture.h"
+#include "sim/lib/cuda/memory/interprocess.h"
 #include "sim/lib/cuda/mps_client.h"
 
 #define DEVICE_ADDRESS_KEY (UINT64_C(1) << 63) /* no host pointer has this bit */
@@ -14,6 +18,9 @@
 #define RECENT_MAX (1 << RECENT_BITS)
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_cond_t unblocked = PTHREAD_COND_INITIALIZER;
+static bool calls_blocked;
+static size_t running_calls;
 static struct machine *machine;
 static bool call_is_per_thread;
 static __attribute__((used)) struct map inherited; /* the parent's objects, for leak checkers */
@@ -78,10 +85,38 @@ CUresult library_call(const struct entry_call *call, bool per_thread)
     if (rc != CUDA_SUCCESS)
         return rc;
     library_lock();
+    while (calls_blocked)
+        (void)pthread_cond_wait(&unblocked, &lock); /* cannot fail with the mutex held */
     call_is_per_thread = per_thread;
+    running_calls++;
     rc = entry_run(call);
+    running_calls--;
     library_unlock();
     return rc;
+}
+
+void library_block_calls(bool blocked)
+{
+    calls_blocked = blocked;
+    (void)pthread_cond_broadcast(&unblocked); /* cannot fail */
+}
+
+bool library_has_running_calls(void)
+{
+    return running_calls > 0;
+}
+
+bool library_start_thread(void *(*run)(void *), void *argument)
+{
+    pthread_t thread;
+    sigset_t all, before;
+    (void)sigfillset(&all); /* neither this nor setting the mask can fail */
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    bool started = pthread_create(&thread, NULL, run, argument) == 0;
+    if (started)
+        (void)pthread_detach(thread); /* cannot fail on a new thread */
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return started;
 }
 
 bool library_call_is_per_thread(void)
@@ -98,6 +133,12 @@ static void start_child(void)
     device_forget_all();
     capture_forget_all();
     mps_client_forget();
+    export_forget_all();
+    checkpoint_channel_forget();
+    checkpoint_target_forget();
+    unblocked = (pthread_cond_t)PTHREAD_COND_INITIALIZER;
+    calls_blocked = false;
+    running_calls = 0;
     library_unlock();
 }
 

@@ -52,6 +52,13 @@ bool library_call_is_per_thread(void);
 void library_unlock(void);
 void library_lock(void);
 
+/* While calls are blocked, new ones wait before their body. Those that have begun continue. */
+void library_block_calls(bool blocked);
+/* Has a call begun, and released the lock to sleep? */
+bool library_has_running_calls(void);
+/* Starts a detached thread that blocks all signals, which belong to the program. */
+bool library_start_thread(void *(*run)(void *), void *argument);
+
 /* NULL if no machine is up. */
 struct machine *library_machine(void);
 

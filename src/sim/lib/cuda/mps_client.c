@@ -1,11 +1,10 @@
 #include "sim/lib/cuda/mps_client.h"
 
-#include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
+#include "sim/lib/cuda/exports_and_handles.h"
 
 static int connection = -1;
 static struct sim_mps_grant grant;
@@ -26,18 +25,6 @@ static void *wait_for_error(void *unused)
     bool received = receive(connection, &error, sizeof error) == sizeof error;
     sticky_error = received ? error : CUDA_ERROR_MPS_RPC_FAILURE;
     return unused;
-}
-
-/* The thread blocks all signals, which belong to the program. */
-static void start_thread(void)
-{
-    pthread_t thread;
-    sigset_t all, before;
-    (void)sigfillset(&all); /* neither this nor setting the mask can fail */
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    if (pthread_create(&thread, NULL, wait_for_error, NULL) == 0)
-        (void)pthread_detach(thread); /* cannot fail on a new thread */
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
 }
 
 /* A client can only lower the server's percentage. */
@@ -63,7 +50,7 @@ static CUresult join(void)
     grant = reply;
     connection = take_fd(fd);
     apply_environment();
-    start_thread();
+    (void)library_start_thread(wait_for_error, NULL); /* else no error arrives */
     return CUDA_SUCCESS;
 }
 

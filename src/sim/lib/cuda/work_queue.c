@@ -1,8 +1,6 @@
 #include "sim/lib/cuda/work_queue.h"
 
 #include <errno.h>
-#include <pthread.h>
-#include <signal.h>
 #include <time.h>
 
 #include "base/cleanup.h"
@@ -71,6 +69,11 @@ bool work_queue_is_complete(struct device *d, int64_t position_us)
     return poll_progress(d->use.queue, position_us, NULL);
 }
 
+bool work_queue_is_idle(struct device *d)
+{
+    return !d->use.queue || work_queue_is_complete(d, d->use.queue->end_us);
+}
+
 static void sleep_unlocked(int64_t until_us)
 {
     const struct timespec t = { .tv_sec = until_us / CLOCK_SECOND,
@@ -90,20 +93,6 @@ CUresult work_queue_wait(struct device *d, int64_t position_us)
     for (int64_t poll_us = 0; !poll_progress(d->use.queue, position_us, &poll_us);)
         sleep_unlocked(poll_us);
     return device_check(d);
-}
-
-/* The thread blocks all signals, which belong to the program. */
-static bool start_thread(void *(*run)(void *), void *argument)
-{
-    pthread_t thread;
-    sigset_t all, before;
-    (void)sigfillset(&all); /* neither this nor setting the mask can fail */
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    bool started = pthread_create(&thread, NULL, run, argument) == 0;
-    if (started)
-        (void)pthread_detach(thread); /* cannot fail on a new thread */
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return started;
 }
 
 /* ---- load ---- */
@@ -141,7 +130,7 @@ static void start_load_thread(struct device *d)
     q->window_us = clock_now().boot_us;
     q->window_done_us = q->done_us;
     q->load_thread_runs = true;
-    (void)start_thread(run_load_thread, d); /* otherwise only load reporting is lost */
+    (void)library_start_thread(run_load_thread, d); /* otherwise only load reporting is lost */
 }
 
 /* ---- work ---- */
@@ -226,7 +215,7 @@ static void *run_delay_thread(void *queue)
 static int64_t add_delay(struct device *d, struct delay wanted)
 {
     struct work_queue *q = open_queue(d);
-    q->delay_thread_runs = q->delay_thread_runs || start_thread(run_delay_thread, q);
+    q->delay_thread_runs = q->delay_thread_runs || library_start_thread(run_delay_thread, q);
     if (!q->delay_thread_runs)
         return q->end_us;
     struct delay *delay = mem_new(sizeof *delay);

@@ -24,6 +24,8 @@ int64_t work_queue_add_delay(struct device *d, int64_t length_us);
 /* The same for as long as a function runs, which another thread calls. */
 int64_t work_queue_add_call(struct device *d, void (*function)(void *), void *data);
 bool work_queue_is_complete(struct device *d, int64_t position_us);
+/* Is all the work complete? */
+bool work_queue_is_idle(struct device *d);
 /* Sleeps without the library's lock until a position is complete. Returns device_check(). */
 CUresult work_queue_wait(struct device *d, int64_t position_us);
 /* Discards all work, when the device's last context is destroyed. No marker may be pending. */

@@ -5,8 +5,6 @@
 
 #include "base/text.h"
 
-#define CHUNK_BYTES UINT64_C(16384)
-
 void contents_done(struct contents *c)
 {
     void *chunk;
@@ -18,17 +16,17 @@ void contents_done(struct contents *c)
 /* The part of a range that is in its first chunk. */
 static uint64_t first_part(uint64_t offset, uint64_t bytes)
 {
-    uint64_t room = CHUNK_BYTES - offset % CHUNK_BYTES;
+    uint64_t room = CONTENTS_CHUNK_BYTES - offset % CONTENTS_CHUNK_BYTES;
     return bytes < room ? bytes : room;
 }
 
 void contents_read(const struct contents *c, uint64_t offset, void *ret, uint64_t bytes)
 {
     for (uint64_t done = 0, part; done < bytes; done += part, offset += part) {
-        const char *chunk = map_get(&c->chunks, offset / CHUNK_BYTES);
+        const char *chunk = map_get(&c->chunks, offset / CONTENTS_CHUNK_BYTES);
         part = first_part(offset, bytes - done);
         if (chunk)
-            memcpy((char *)ret + done, chunk + offset % CHUNK_BYTES, part);
+            memcpy((char *)ret + done, chunk + offset % CONTENTS_CHUNK_BYTES, part);
         else
             memset((char *)ret + done, 0, part);
     }
@@ -37,12 +35,12 @@ void contents_read(const struct contents *c, uint64_t offset, void *ret, uint64_
 static void write_zeros(struct contents *c, uint64_t offset, uint64_t bytes)
 {
     for (uint64_t part; bytes && c->chunks.count; bytes -= part, offset += part) {
-        char *chunk = map_get(&c->chunks, offset / CHUNK_BYTES);
+        char *chunk = map_get(&c->chunks, offset / CONTENTS_CHUNK_BYTES);
         part = first_part(offset, bytes);
-        if (chunk && part == CHUNK_BYTES)
-            free(map_remove(&c->chunks, offset / CHUNK_BYTES));
+        if (chunk && part == CONTENTS_CHUNK_BYTES)
+            free(map_remove(&c->chunks, offset / CONTENTS_CHUNK_BYTES));
         else if (chunk)
-            memset(chunk + offset % CHUNK_BYTES, 0, part);
+            memset(chunk + offset % CONTENTS_CHUNK_BYTES, 0, part);
     }
 }
 
@@ -53,12 +51,28 @@ void contents_write(struct contents *c, uint64_t offset, const void *data, uint6
         return;
     }
     for (uint64_t done = 0, part; done < bytes; done += part, offset += part) {
-        char *chunk = map_get(&c->chunks, offset / CHUNK_BYTES);
+        char *chunk = map_get(&c->chunks, offset / CONTENTS_CHUNK_BYTES);
         part = first_part(offset, bytes - done);
         if (!chunk) {
-            chunk = mem_new(CHUNK_BYTES);
-            map_put(&c->chunks, offset / CHUNK_BYTES, chunk);
+            chunk = mem_new(CONTENTS_CHUNK_BYTES);
+            map_put(&c->chunks, offset / CONTENTS_CHUNK_BYTES, chunk);
         }
-        memcpy(chunk + offset % CHUNK_BYTES, (const char *)data + done, part);
+        memcpy(chunk + offset % CONTENTS_CHUNK_BYTES, (const char *)data + done, part);
     }
+}
+
+size_t contents_move_out(struct contents *c, struct saved_chunk *ret)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < c->chunks.alloc; i++) {
+        const struct map_entry *chunk = &c->chunks.entries[i];
+        if (!chunk->value)
+            continue;
+        ret[count].owner = c;
+        ret[count].offset = chunk->key * CONTENTS_CHUNK_BYTES;
+        memcpy(ret[count++].data, chunk->value, CONTENTS_CHUNK_BYTES);
+    }
+    contents_done(c);
+    *c = (struct contents){};
+    return count;
 }

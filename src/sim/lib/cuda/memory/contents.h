@@ -13,6 +13,7 @@
 #include "base/map.h"
 
 #define CONTENTS_WRITE_MAX_BYTES (UINT64_C(1) << 20)
+#define CONTENTS_CHUNK_BYTES UINT64_C(16384)
 
 struct contents {
     struct map chunks; /* by number */
@@ -22,5 +23,15 @@ void contents_done(struct contents *c);
 void contents_read(const struct contents *c, uint64_t offset, void *ret, uint64_t bytes);
 /* `data` of NULL writes zeros. */
 void contents_write(struct contents *c, uint64_t offset, const void *data, uint64_t bytes);
+
+/* A chunk outside its contents. contents_write puts it back. */
+struct saved_chunk {
+    struct contents *owner;
+    uint64_t offset;
+    unsigned char data[CONTENTS_CHUNK_BYTES];
+};
+
+/* Moves all c->chunks.count chunks to `ret`, and returns their number. `c` then reads as zeros. */
+size_t contents_move_out(struct contents *c, struct saved_chunk *ret);
 
 #endif

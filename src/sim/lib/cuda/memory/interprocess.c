@@ -9,6 +9,18 @@
 
 #define EXPORT_MAGIC 0x50585644u /* "DVXP" */
 
+static bool was_used;
+
+bool export_was_used(void)
+{
+    return was_used;
+}
+
+void export_forget_all(void)
+{
+    was_used = false;
+}
+
 struct export_token export_describe(enum export_kind kind, const struct device *d,
                                     CUdeviceptr address, uint64_t bytes)
 {
@@ -28,13 +40,16 @@ void export_to_bytes(const struct export_token *e, void *ret_bytes)
 {
     memset(ret_bytes, 0, sizeof(CUipcMemHandle));
     memcpy(ret_bytes, e, sizeof *e);
+    was_used = true;
 }
 
 bool export_from_bytes(const void *bytes, enum export_kind kind, struct export_token *ret)
 {
     memcpy(ret, bytes, sizeof *ret);
-    return ret->magic == EXPORT_MAGIC && ret->kind == kind &&
-           ret->bytes <= MEMORY_REQUEST_MAX_BYTES;
+    bool valid =
+        ret->magic == EXPORT_MAGIC && ret->kind == kind && ret->bytes <= MEMORY_REQUEST_MAX_BYTES;
+    was_used |= valid;
+    return valid;
 }
 
 CUresult export_to_descriptor(const struct export_token *e, int type, int *ret_fd)
@@ -45,6 +60,7 @@ CUresult export_to_descriptor(const struct export_token *e, int type, int *ret_f
     if (fd < 0 || write(fd, e, sizeof *e) != sizeof *e)
         return CUDA_ERROR_OPERATING_SYSTEM;
     *ret_fd = take_fd(fd);
+    was_used = true;
     return CUDA_SUCCESS;
 }
 

@@ -32,4 +32,9 @@ CUresult export_to_descriptor(const struct export_token *e, int type, int *ret_f
 CUresult export_from_descriptor(const void *handle, int type, enum export_kind kind,
                                 struct export_token *ret);
 
+/* Has this process ever exported or imported memory? */
+bool export_was_used(void);
+/* In a forked child, which has not. */
+void export_forget_all(void);
+
 #endif

@@ -51,6 +51,12 @@ struct physical_memory *physical_memory_find(CUmemGenericAllocationHandle handle
     return p && p->handles ? p : NULL;
 }
 
+struct contents *physical_memory_next_contents(size_t *position)
+{
+    struct physical_memory *p = object_next(&physical_type, position);
+    return p ? &p->contents : NULL;
+}
+
 void physical_memory_add_mapping(struct physical_memory *p)
 {
     p->mappings++;

@@ -17,5 +17,7 @@ void physical_memory_add_mapping(struct physical_memory *p);
 void physical_memory_remove_mapping(struct physical_memory *p);
 /* The mapping that contains an address. */
 bool virtual_memory_find_region(CUdeviceptr address, struct region *ret);
+/* Walks the contents of all physical memory, as object_next does. */
+struct contents *physical_memory_next_contents(size_t *position);
 
 #endif
