@@ -131,7 +131,8 @@ def test_null_arguments_get_the_drivers_errors(holder, machine):
 def test_the_process_is_left_as_it_was(holder):
     def state():
         status = pathlib.Path(f"/proc/{client.pid}/status").read_text()
-        return re.findall(r"^(?:Umask|SigCgt|SigIgn|SigBlk).*", status, re.M)
+        caught = int(re.search(r"^SigCgt:(.*)", status, re.M)[1], 16) & ~(1 << 32)  # glibc's, for the driver's thread
+        return caught, re.findall(r"^(?:Umask|SigIgn|SigBlk).*", status, re.M)
 
     client = holder.start()
     before = state()
