@@ -274,8 +274,10 @@ void attempt_set_limit(struct attempt *a, int64_t limit_us, int64_t lost_us)
         return;
     a->limit_us = limit_us;
     a->reminded = false;
-    a->warned =
-        a->warned && (!limit_at(a) || limit_at(a) - a->spec->job.warning.before_us <= boot_us());
+    bool is_near = limit_at(a) && limit_at(a) - a->spec->job.warning.before_us <= boot_us();
+    if (!is_near)
+        pause_end_saving(a);
+    a->warned = a->warned && (!limit_at(a) || is_near);
 }
 
 /* When the time limit warning signal is due; 0: there is none, or it was sent. */
@@ -385,6 +387,7 @@ static bool warn(struct attempt *a, int64_t until_us)
 {
     const struct job_warn_signal *w = &a->spec->job.warning;
     a->warned = true;
+    pause_let_save(a);
     return deliver_signal(
         a, &(struct job_signal){ .signal = w->signal, .to = w->to, .step = JOB_SIGNAL_NO_STEP },
         true, until_us);

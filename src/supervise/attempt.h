@@ -17,6 +17,7 @@
 #include "supervise/attach_server.h"
 #include "supervise/container/docker_watch.h"
 #include "supervise/notes/note_pipes.h"
+#include "supervise/pause/pause.h"
 #include "supervise/signals/task_stop.h"
 #include "supervise/signals/termination.h"
 #include "supervise/signals/wrapper_shell_signals.h"
@@ -61,6 +62,7 @@ struct attempt {
     bool gpus_limited;         /* driver memory limits may be set, and must be cleared */
     struct termination ending; /* the signals of STAGE_TERMINATING and STAGE_CLEANUP */
     struct forwarded_signal passed;
+    struct pause pause;
     int64_t noted_us;                        /* cursor for jobdir_read_note */
     json_t *notes;                           /* see attempt_add_note; NULL: none */
     bool wants_advice;                       /* `divvy run` writes to a terminal or a notebook */

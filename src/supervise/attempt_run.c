@@ -61,6 +61,7 @@ static void fill_started(struct attempt *a)
         (struct jobdir_process){ .pid = getpid(), .start_ticks = jobdir_start_ticks(getpid()) };
     s->tasks = mem_new(a->spec->task_count * sizeof *s->tasks);
     s->task_count = a->spec->task_count;
+    s->takes_pause = true;
 }
 
 static int listen_early(struct attempt *a, struct err *e)
@@ -158,10 +159,6 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
     if (r == 0)
         r = start_check_claim_outputs(a, s, e);
     bool has_claimed = r == 0;
-    if (r == 0 && s->first_line)
-        output_note_add(s, s->first_line);
-    if (r == 0)
-        a->started.output_start = output_find_start(s);
     if (r == 0)
         r = prepare_containers(a, e);
     if (r == 0)
@@ -172,6 +169,9 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
         output_unclaim(s);
     if (r < 0)
         return r;
+    if (s->first_line)
+        output_note_add(s, s->first_line);
+    a->started.output_start = output_find_start(s);
     docker_watch_open(&a->docker, s, a->running);
     auto_json json_t *git = git_record_await(&a->git);
     KILLPOINT(SUPERVISE_HELD);
@@ -278,6 +278,7 @@ static int finish(struct attempt *a, bool ran, struct err *e)
 /* Handles a failure before `started`: kills and reaps the held tasks. */
 static void abandon(struct attempt *a, const struct err *e)
 {
+    a->later |= start_check_may_be_repaired(a->spec) && !a->stop && !a->prolog[0];
     attempt_abort_held_tasks(a, a->stop == JOBDIR_STOP_NONE ? EXIT_NOT_STARTED : EXIT_CANCELLED,
                              e->text);
     tree_signal(&a->tree, SIGKILL);

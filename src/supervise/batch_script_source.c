@@ -104,10 +104,22 @@ static int check_copy(const struct job_spec *job, const char *path, struct err *
 {
     if (!had_file(job, path) || !script_uses_directory(job->script, path, job->srun_tasks))
         return 0;
+    if (job->has_run)
+        return err_set(e, -ESTALE,
+                       "%.64s was changed or removed after the submission, and its copy would not "
+                       "find the files beside it; restore the submitted version",
+                       file_base_name(path));
     return err_set(e, -ESTALE,
                    "%.64s was changed or removed after the submission, and its copy would not find "
                    "the files beside it; submit the current file, with --freeze to keep editing",
                    file_base_name(path));
+}
+
+char *script_interpreter(const char *script)
+{
+    char *program = NULL;
+    auto_free char *argument = NULL;
+    return parse_shebang(script, &program, &argument) ? program : NULL;
 }
 
 int script_file_argv(const struct job_spec *job, char ***ret_argv, struct err *e)

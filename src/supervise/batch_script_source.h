@@ -26,6 +26,9 @@
  */
 int script_file_argv(const struct job_spec *job, char ***ret_argv, struct err *e);
 
+/* The program in the script's first line, or NULL. The caller frees it. */
+char *script_interpreter(const char *script);
+
 /*
  * Debian's login profile replaces PATH, so a script that begins like "#!/bin/bash -l" would lose the
  * Slurm commands. The next two functions restore them after the profile.

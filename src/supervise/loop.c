@@ -117,6 +117,7 @@ static void check_job_dir(struct attempt *a)
     if (jobdir_read_limit(a->dir, &limit_us, &lost_us))
         attempt_set_limit(a, limit_us, lost_us);
     tree_set_reserved_ram(&a->tree, jobdir_read_ram(a->dir).reserved_bytes);
+    pause_obey(a);
     while (jobdir_take_signal(a->dir, &s))
         attempt_signal(a, &s);
     if (a->stage != STAGE_HELD) /* no client could get it yet */
@@ -156,8 +157,10 @@ static void handle_attach(struct attempt *a, const struct pollfd *fds)
         attempt_forward_signal(a, a->attach.signal);
     else if (ev == ATTACH_LOST && !a->spec->job.keep_on_hangup)
         stops_apply(a, STOP_CLIENT_LOST, "divvy run has exited or lost its terminal");
-    if (ev == ATTACH_CONNECTED)
+    if (ev == ATTACH_CONNECTED) {
         deliver_note(a);
+        pause_obey(a);
+    }
     if (ev == ATTACH_SIGNAL_REQUESTED)
         job_execs_signal_steps(&a->execs, a->attach.signal);
 }

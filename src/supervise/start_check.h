@@ -13,6 +13,12 @@
 /* False for `divvy run` and replicas, which count as started while their directory hangs. */
 bool start_check_applies(const struct jobdir_spec *s);
 
+/* A job that has run waits after every failure to start, so that its owner can repair the cause. */
+static inline bool start_check_may_be_repaired(const struct jobdir_spec *s)
+{
+    return s->may_wait && s->job.has_run;
+}
+
 /*
  * Fails a job whose directory is in a snapshot, where it would miss its data and leave its results.
  * Stored jobs of --snapshot have such a directory.

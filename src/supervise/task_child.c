@@ -30,6 +30,7 @@
 #include "supervise/mps/private_shm.h"
 #include "supervise/shim_injection.h"
 #include "supervise/slurm_environment.h"
+#include "supervise/start_check.h"
 
 static void report_failure(const struct child *c, int value, const char *text)
 {
@@ -268,6 +269,37 @@ static _Noreturn void run_program(const struct child *c)
     fail_before_exec(c, code == ENOENT ? 127 : 126, e.text);
 }
 
+/* Returns 0 if `name` can be run, as far as execvp's search shows. */
+static int check_program(const char *name, char *const *env, struct err *e)
+{
+    const char *path = strchr(name, '/') ? NULL : environment_find(env, "PATH");
+    auto_free char *directories = text_dup(path);
+    for (char *rest = directories, *directory; (directory = strsep(&rest, ":"));) {
+        auto_free char *file = file_under(directory[0] ? directory : ".", name);
+        if (access(file, X_OK) == 0)
+            return 0;
+    }
+    if (path)
+        return err_set(e, -ENOENT, "cannot run %.150s: it is not in the job's PATH", name);
+    return !strchr(name, '/') || access(name, X_OK) == 0 ? 0
+                                                         : err_sys(e, "cannot run %.150s", name);
+}
+
+/* Finds what would fail at the exec, which is too late for the job to wait. */
+static int check_command(const struct child *c, struct err *e)
+{
+    const struct job_spec *job = &c->spec->job;
+    if (c->runtime_argv)
+        return 0;
+    if (c->script < 0)
+        return check_program(job->argv[0], c->env, e);
+    char **argv = NULL;
+    int r = script_file_argv(job, &argv, e);
+    strv_free(argv);
+    auto_free char *interpreter = script_interpreter(job->script);
+    return r < 0 || !interpreter ? r : check_program(interpreter, c->env, e);
+}
+
 static void note_changed_files(const struct child *c)
 {
     auto_free char *note = c->task == 0 && !c->client ? changed_files_note(c->spec) : NULL;
@@ -282,10 +314,13 @@ void child_run(struct child *c)
     char byte = CHILD_STARTED;
     (void)send(c->go, &byte, 1, MSG_NOSIGNAL); /* wait_for_go detects a dead supervisor */
     close_others(c);
+    bool may_be_repaired = c->is_task && start_check_may_be_repaired(c->spec);
     int r = prepare(c, &e);
+    if (r == 0 && may_be_repaired)
+        r = check_command(c, &e);
     if (r < 0)
         report_failure(c, 126, e.text);
-    byte = r == -EAGAIN ? CHILD_LATER : CHILD_READY;
+    byte = r == -EAGAIN || (r < 0 && may_be_repaired) ? CHILD_LATER : CHILD_READY;
     if (c->reports_ready)
         (void)send(c->go, &byte, 1, MSG_NOSIGNAL); /* likewise */
     if (r < 0)

@@ -22,6 +22,7 @@ struct child {
     int script; /* memfd to execute instead of argv[0], or to pass to the runtime; -1: none */
     char **runtime_argv; /* argv of the container runtime, with an absolute path; NULL: job.argv */
     bool reports_ready;  /* send CHILD_READY; only if it is read, or the close would reset */
+    bool is_task;        /* and not a command that runs in the job later */
     bool client;         /* it is the docker client, run as root outside the job (docker.h) */
     char **reach;        /* with `client`: paths that the user must be able to access */
     char **cache_argv;   /* with `client`: see docker_add_linker_cache; or NULL */

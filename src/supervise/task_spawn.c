@@ -212,6 +212,7 @@ static pid_t start_child(const struct plan *plan, bool into, struct err *e)
                                .script = plan->script,
                                .runtime_argv = plan->runtime_argv,
                                .reports_ready = reports_ready(plan->p),
+                               .is_task = plan->p->confirmed,
                                .client = plan->client,
                                .reach = plan->reach,
                                .cache_argv = plan->cache_argv,

@@ -74,27 +74,23 @@ void filter_check(const struct filter *f)
         subcommand_reject_args("--mine cannot be combined with --user");
 }
 
-static uint32_t with_passing_states(uint32_t named)
+uint32_t filter_states_to_list(uint32_t named)
 {
     uint32_t states = named;
-    if (named & 1u << JOB_PENDING)
-        states |= 1u << JOB_PREPARING;
+    if (named & (1u << JOB_PENDING | 1u << JOB_RUNNING))
+        states |= 1u << JOB_PENDING | 1u << JOB_PREPARING;
     if (named & 1u << JOB_RUNNING)
         states |= 1u << JOB_STARTING | 1u << JOB_ENDING;
     return states;
 }
 
-uint32_t filter_states_to_list(uint32_t named)
+bool filter_matches_state(uint32_t named, const struct job_view *v)
 {
-    return with_passing_states(named) | (named & 1u << JOB_PENDING ? 1u << JOB_ENDING : 0);
-}
-
-enum filter_match filter_match_state(uint32_t named, const struct job_view *v)
-{
-    if (!named || with_passing_states(named) & 1u << v->state)
-        return FILTER_MATCHES_JOB;
-    return named & 1u << JOB_PENDING && v->runs_again ? FILTER_MATCHES_NEXT_RUN
-                                                      : FILTER_MATCHES_NOT;
+    if (!named || (v->state != JOB_PENDING && named & 1u << v->state))
+        return true;
+    if (job_state_ended(v->state))
+        return false;
+    return named & 1u << (job_awaits_first_run(&v->facts) ? JOB_PENDING : JOB_RUNNING);
 }
 
 static void copy_name(char *ret, size_t size, const char *name)

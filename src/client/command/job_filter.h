@@ -44,19 +44,14 @@ void filter_check(const struct filter *f);
 int filter_add_states(const char *words, uint32_t *states, struct err *e);
 
 /*
- * For a command that acts on jobs, `pending` and `running` together cover every unfinished job. The
- * first stands for job_view_is_waiting, and the second for every job that has started.
+ * `pending` and `running` together cover every unfinished job. The first stands for
+ * job_awaits_first_run, and the second for every job that has started.
  *
- * Returns the states that such a command has to list. 0, for all, stays 0.
+ * Returns the states that a command has to list. 0, for all, stays 0.
  */
 uint32_t filter_states_to_list(uint32_t named);
 
-enum filter_match {
-    FILTER_MATCHES_NOT,
-    FILTER_MATCHES_JOB,
-    FILTER_MATCHES_NEXT_RUN, /* the job is ending, and was selected only as a waiting one */
-};
-enum filter_match filter_match_state(uint32_t named, const struct job_view *v);
+bool filter_matches_state(uint32_t named, const struct job_view *v);
 bool filter_matches_name(const struct filter *f, const struct job_view *v);
 
 /*

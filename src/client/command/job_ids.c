@@ -125,8 +125,6 @@ json_t *job_ids_cancel_body(const struct job_id_arg *items, size_t count)
         json_t *j = json_object();
         json_put_u64(j, "id", items[i].id);
         job_ids_put_tasks(j, &items[i]);
-        if (items[i].next_run_only)
-            json_put_bool(j, "next_run_only", true);
         json_add(jobs, j);
     }
     json_t *body = json_object();

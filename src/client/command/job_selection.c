@@ -97,22 +97,22 @@ static struct job_id_arg *add_found(struct job_ids *l, const struct job_view *v)
     struct job_id_arg *item = job_ids_add(l, submission_id(v));
     item->was_found = true;
     item->is_pending = v->state == JOB_PENDING;
+    item->has_run = v->has_run;
     return item;
 }
 
 static bool can_join(const struct job_id_arg *a, const struct job_id_arg *b)
 {
-    bool is_alike = a->is_pending == b->is_pending && a->next_run_only == b->next_run_only;
+    bool is_alike = a->is_pending == b->is_pending && a->has_run == b->has_run;
     if (a->id != b->id || !a->indices || !is_alike)
         return false;
     return strlen(a->indices) + 1 + strlen(b->indices) < JOB_ARRAY_TEXT_MAX;
 }
 
 /* The ID of an array alone would also reach the tasks that do not match. */
-static void add_match(struct job_ids *l, const struct job_view *v, enum filter_match match)
+static void add_match(struct job_ids *l, const struct job_view *v)
 {
     struct job_id_arg *item = add_found(l, v);
-    item->next_run_only = match == FILTER_MATCHES_NEXT_RUN;
     if (!v->array_id)
         return;
     item->indices = v->indices ? text_dup(v->indices) : text_fmt("%u", v->array_index);
@@ -136,7 +136,7 @@ static bool matches(const struct search *q, const struct job_view *v)
     const struct filter *f = &q->chosen->filter;
     if (q->range)
         return submission_id(v) >= q->range->id && submission_id(v) <= q->range->last;
-    return filter_match_state(f->states, v) != FILTER_MATCHES_NOT && filter_matches_name(f, v);
+    return filter_matches_state(f->states, v) && filter_matches_name(f, v);
 }
 
 /* True if a request for the batch file would reach no job that the search leaves out. */
@@ -152,7 +152,7 @@ static bool covers_batch(const struct search *q, uint64_t batch_id)
     const struct job_filter lines = { .batch_id = batch_id, .after = batch_id - 1, .fold = true };
     AUTO(job_walk) struct job_walk walk = { q->client, lines };
     for (const struct job_view *v; (v = job_walk_next(&walk));) {
-        if (q->scope->ignores_running && v->state == JOB_RUNNING)
+        if (q->scope->ignores_running && !job_awaits_first_run(&v->facts))
             continue;
         bool has_account = !f->account[0] || text_same(v->account, f->account);
         if (!matches(q, v) || !has_account || v->id == own_jobs_enclosing_id())
@@ -195,7 +195,7 @@ static int add_matches(const struct search *q, struct job_filter f, struct err *
         if (v->batch_id && add_batch(q, v, &batches))
             continue;
         if (!q->range)
-            add_match(&chosen->jobs, v, filter_match_state(chosen->filter.states, v));
+            add_match(&chosen->jobs, v);
         else if (submission_id(v) != previous)
             previous = add_found(&chosen->jobs, v)->id;
     }
@@ -278,10 +278,9 @@ static int are_own(struct client *c, const struct job_ids *l, struct err *e)
 static int are_waiting(struct client *c, const struct job_ids *l, struct err *e)
 {
     struct job_filter f = { .has_uid = true, .uid = getuid() };
-    f.states = JOB_STATES_ALL & ~JOB_STATES_ENDED & ~(1u << JOB_PENDING);
     AUTO(job_walk) struct job_walk walk = { c, f, e };
     for (const struct job_view *v; (v = job_walk_next(&walk));)
-        if (job_ids_include(l, v))
+        if (!job_awaits_first_run(&v->facts) && job_ids_include(l, v))
             return 0;
     return walk.error ? walk.error : !l->sweep;
 }

@@ -58,6 +58,7 @@ static void record_run(struct sweep_task *task, const struct job_view *v)
     task->state = job_view_latest_state(v);
     task->withdrawal = v->rerun.id ? WITHDRAWAL_NONE : sweep_withdrawal_of(v);
     task->batch_id = v->rerun.id ? 0 : v->batch_id;
+    task->has_run = !v->rerun.id && v->has_run;
     task->held = v->hold && !job_state_ended(v->state);
     task->held_by_limit = sweep_is_held_by_limit(v);
     if (v->id == task->id) {

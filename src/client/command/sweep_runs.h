@@ -27,6 +27,7 @@ struct sweep_task {
     int64_t ended_runs_us;      /* the total length of those that have ended; 0 likewise */
     double ended_gpu_hours;     /* and their GPU time */
     enum withdrawal withdrawal; /* of its latest run */
+    bool has_run;               /* its latest run has had an earlier attempt */
     bool held, held_by_limit;   /* the latter by --max-failures */
 };
 

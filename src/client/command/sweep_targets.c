@@ -18,7 +18,7 @@ static bool is_in_part(const struct sweep_task *task, enum sweep_part part)
     case SWEEP_UNFINISHED:
         return !job_state_ended(task->state);
     case SWEEP_PENDING:
-        return task->state == JOB_PENDING;
+        return task->state == JOB_PENDING && !task->has_run;
     case SWEEP_HELD_BY_LIMIT:
         return task->held_by_limit;
     case SWEEP_UNSUCCESSFUL:

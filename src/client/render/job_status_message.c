@@ -92,16 +92,17 @@ void job_format_end(struct text *t, const struct job_view *v)
     }
 }
 
-bool job_is_shown_paused(const struct job_view *v)
-{
-    return json_is_true(json_object_get(v->json, "paused"));
-}
-
 const char *job_state_word(const struct job_view *v)
 {
-    if (v->state == JOB_PENDING)
-        return v->hold == JOB_HOLD_NONE ? "waiting" : "held";
-    return job_is_shown_paused(v) ? "paused" : job_state_name(v->state);
+    if (v->paused && v->state != JOB_ENDING)
+        return "paused";
+    if (v->state != JOB_PENDING)
+        return job_state_name(v->state);
+    if (v->moving)
+        return "moving";
+    if (v->hold)
+        return "held";
+    return v->has_run ? "requeued" : "waiting";
 }
 
 const char *job_run_state(const struct job_view *v)
@@ -152,7 +153,7 @@ void job_format_status(struct text *t, const struct job_view *v)
         return;
     }
     add_id(t, v);
-    text_add(t, job_is_shown_paused(v) ? "is paused" : doing[v->state]);
+    text_add(t, v->paused && v->state != JOB_ENDING ? "is paused" : doing[v->state]);
     if (v->nodes && !job_state_ended(v->state))
         text_addf(t, " on %s", v->nodes);
     if (v->place.count && !job_state_ended(v->state)) {

@@ -39,9 +39,6 @@ void job_format_no_gpu_hint(struct text *t, uint64_t id);
 /* True if the job requests neither a GPU nor CPUs. Its command cannot show what it needs. */
 bool job_may_have_forgotten_gpu(const struct job_attrs *job);
 
-/* True for a running job that `divvy pause` or SIGSTOP through divvyd has stopped. */
-bool job_is_shown_paused(const struct job_view *v);
-
 /*
  * The state as every list and the web page show it: its name, but "waiting" or "held" for a pending
  * job, and "paused". Reads only `state`, `hold` and `json`.

@@ -204,7 +204,7 @@ void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t no
     job_view_add_node_count(&asks, v);
     table_cell(t, asks.buf);
     table_cell(t, job_state_word(v));
-    table_set_colour(t, job_is_shown_paused(v) ? COLOUR_WAIT : state_colour(v->state));
+    table_set_colour(t, v->paused ? COLOUR_WAIT : state_colour(v->state));
     table_cell(t, since.buf);
     table_cell(t, where.buf);
 }
@@ -677,8 +677,7 @@ void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen
     text_add(ret, id_prefix("#"));
     job_view_add_id(ret, v);
     text_addf(ret, " %s  ", name);
-    screen_add(s, ret, job_is_shown_paused(v) ? COLOUR_WAIT : state_colour(v->state),
-               job_state_word(v));
+    screen_add(s, ret, v->paused ? COLOUR_WAIT : state_colour(v->state), job_state_word(v));
     text_add(ret, "\n");
     row(&t, "reason", v->reason);
     row_later_hold(&t, v);

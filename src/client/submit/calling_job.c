@@ -60,7 +60,7 @@ bool calling_job_is_awaited(const struct session *session, const char *name, con
         return true;
     for (size_t i = 0; c && i < s.count; i++) {
         AUTO(job_view) struct job_view other = {};
-        if (client_job(c, s.awaited[i], &other, NULL) == 0 && job_view_is_waiting(&other) &&
+        if (client_job(c, s.awaited[i], &other, NULL) == 0 && other.state <= JOB_PREPARING &&
             names_caller(&s, other.name, other.dependency))
             return true;
     }

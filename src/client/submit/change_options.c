@@ -48,8 +48,7 @@ bool change_adds_needless_time(const struct job_options *o, const struct job_vie
         return false;
     if (!adds_time(o, &by_us))
         return false;
-    int64_t ran_us =
-        v->state == JOB_RUNNING ? clock_now().wall_us - v->start_wall_us + v->earlier_run_us : 0;
+    int64_t ran_us = job_view_limit_used_us(v, clock_now().wall_us);
     return !v->limit_us || MAX_OF(ran_us, v->nominal_us) + by_us <= v->limit_us;
 }
 
@@ -336,9 +335,9 @@ static bool names_batch_file(struct client *c, const struct job_ids *jobs)
     return false;
 }
 
-static bool is_pending(const struct job_view *v)
+static bool is_waiting(const struct job_view *v)
 {
-    return v->state == JOB_PENDING;
+    return v->state == JOB_PENDING && job_awaits_first_run(&v->facts);
 }
 
 static bool applies_to_running(const struct change_call *call)
@@ -361,14 +360,14 @@ static bool differs_by_job(const struct change_call *call)
     return change_is_relative(&call->options) || (gpus && !text_is_digits(gpus));
 }
 
-/* The pending tasks of an array are changed together, under its ID. */
+/* The waiting tasks of an array are changed together, under its ID. */
 static void name_pending_arrays(struct job_ids *l)
 {
     AUTO(job_ids) struct job_ids found = job_ids_take_items(l);
     uint64_t previous = 0;
     for (size_t i = 0; i < found.count; i++) {
         const struct job_id_arg *item = &found.items[i];
-        if (!item->is_pending || !item->indices)
+        if (!item->is_pending || item->has_run || !item->indices)
             job_ids_add_copy(l, item);
         else if (item->id != previous)
             previous = job_ids_add(l, item->id)->id;
@@ -379,7 +378,7 @@ static void name_pending_arrays(struct job_ids *l)
 static int find_jobs(const struct session *s, struct client *c, struct change_call *call)
 {
     struct job_ids *jobs = &call->chosen.jobs;
-    const struct job_scope scope = { applies_to_running(call) ? NULL : is_pending };
+    const struct job_scope scope = { applies_to_running(call) ? NULL : is_waiting };
     jobs->takes_batches = !differs_by_job(call) && (jobs->sweep || scope.suits);
     int status = job_selection_find(s, c, &scope, &call->chosen);
     if (status != STATUS_OK)

@@ -322,7 +322,7 @@ static int act_on_named(const struct call *c, enum job_action what, const char *
         return command_fail("%s", e.text);
     for (size_t i = 0; i < jobs.count; i++) {
         AUTO(text) struct text id = TEXT_INIT;
-        bool applies = job_view_is_waiting(&jobs.list[i]) || jobs.list[i].hold;
+        bool applies = job_awaits_first_run(&jobs.list[i].facts) || jobs.list[i].hold;
         if (!applies || !text_same(jobs.list[i].name, name))
             continue;
         job_view_add_id(&id, &jobs.list[i]);

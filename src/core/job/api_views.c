@@ -232,6 +232,7 @@ static const struct json_row view_rows[] = {
     { "hold", VIEW(hold), JSON_READ_ONLY, JSON_NAMED_BY(job_hold_name, JOB_HOLD_OPERATOR) },
     { "", .write = write_hold, .read = read_automatic_hold },
     { "runs_again", VIEW(runs_again), JSON_OMITTED },
+    { "paused", VIEW(paused), JSON_OMITTED },
     { "dependency", VIEW(dependency), LONG_TEXT },
     { "array", JSON_GROUP, .rows = array_rows, VIEW_IF(array_id) },
     { "", .write = write_exit },
@@ -292,7 +293,8 @@ static const char *const brief_keys[] = {
     "start_wall_us", "end_wall_us", "begin_wall_us", "expected_start_wall_us", "expected_place",
     "hold", "array", "exit", "exit_status", "attached", "service", "replica",
     "gpu_mem_min_bytes", "dedicated", "no_mig", "params", "unused_params", "arguments", "rerun",
-    "earlier_run_us", "gpu_load_joint",
+    "earlier_run_us", "gpu_load_joint", "paused", "has_run", "moving", "past_run_us", "off_gpu_us",
+    "left_gpu_wall_us",
 };
 /* clang-format on */
 

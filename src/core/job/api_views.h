@@ -63,6 +63,7 @@ struct job_view {
     struct job_preempted preempted;
     struct job_rerun rerun;
     bool runs_again;           /* it is ending, and is expected to return to the queue */
+    bool paused;               /* by its owner or for other work; it may be between two runs */
     struct job_exit exit;      /* kind EXIT_NONE until it has ended; throttling may be known */
     uint32_t cpu_weight_milli; /* CPU weight per task while it runs; 0: none */
     uint32_t pids;             /* process limit per task; set by the server, not requested */
@@ -93,11 +94,12 @@ static inline enum job_state job_view_latest_state(const struct job_view *v)
     return v->rerun.id ? v->rerun.state : v->state;
 }
 
-/* True if the job has a run before it. One that is ending for a requeue has also started. */
-static inline bool job_view_is_waiting(const struct job_view *v)
-{
-    return v->state == JOB_PENDING || v->state == JOB_PREPARING || v->runs_again;
-}
+/* The run time of all its attempts, without the pauses in which it had left its GPU. */
+int64_t job_view_run_us(const struct job_view *v, int64_t now_wall_us);
+/* The part of its time limit that has passed. It runs on through a move, but not through a retry. */
+int64_t job_view_limit_used_us(const struct job_view *v, int64_t now_wall_us);
+/* When it reaches its time limit; 0: it has none, or its clock is not running. */
+int64_t job_view_limit_end_wall_us(const struct job_view *v);
 
 /* Which fields the requester may see. */
 enum job_visibility {

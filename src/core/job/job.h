@@ -127,8 +127,8 @@ struct placement_item *placement_add(struct placement *p);
 void placement_add_text(struct text *t, const struct placement *p);
 
 /*
- * Who holds a job, which keeps it from starting, or from starting again. The owner can release every
- * hold but an operator's.
+ * Who holds a job, which keeps it from starting, or from starting again except in a move. The owner
+ * can release every hold but an operator's.
  */
 enum job_hold {
     JOB_HOLD_NONE = 0,
@@ -169,6 +169,8 @@ enum job_action {
     JOB_ACTION_REQUEUE,
     JOB_ACTION_REQUEUE_HOLD, /* requeue, then hold */
     JOB_ACTION_SIGNAL,       /* the signal is passed separately */
+    JOB_ACTION_PAUSE,
+    JOB_ACTION_RESUME,
 };
 
 /* BIND_DEFAULT uses the setting in divvy.yaml. It has no name and is omitted from JSON. */
@@ -214,6 +216,7 @@ struct job_attrs {
     uint64_t counts_as_ppm; /* of a GPU, if its CPUs or RAM count for more than its GPUs */
     uint32_t srun_tasks;    /* the command runs once and srun starts this many tasks; 0: no srun */
     uint32_t retries, retried; /* how often it may be rerun after failing, and how often it was */
+    uint32_t quick_failures;   /* its latest runs that failed within moments (retry_delay.h) */
     uint32_t max_failures;     /* it is held after so many failures in its sweep; 0: never */
     enum job_choice account_choice, qos_choice;
     uint32_t array_index;
@@ -234,12 +237,19 @@ struct job_attrs {
     int64_t earlier_run_us; /* the part that had passed when it last moved; a requeue resets it */
     int64_t moved_wall_us;  /* its latest move (core/sched/moves/moves.h); 0: none */
     uint64_t moved_for;     /* the waiting job that this move served; 0: it was a move up */
+    int64_t past_run_us;    /* the run time of its earlier attempts */
+    int64_t retry_wall_us;  /* its next retry does not start before this; 0: it may */
+    int64_t off_gpu_us;     /* the ended pauses of this attempt in which it had left its GPU */
+    int64_t left_wall_us;   /* when the present such pause began; 0: there is none */
     /* Since when the host has kept it from starting (start_retry.h); 0: it has not. */
     int64_t start_failed_wall_us;
     struct output_start output_start; /* of its latest attempt */
     struct gpu_estimate gpu_estimate;
     enum job_state state;
     enum job_hold hold;
+    bool has_run;            /* an earlier attempt has started its program */
+    bool paused_by_owner;    /* or by an operator; it lasts until `divvy resume` */
+    bool pause_keeps_gpu;    /* that pause came from `divvy signal STOP` */
     bool next_of_all;        /* an operator put it first, so it precedes other users' jobs too */
     bool notify_only;        /* it runs another job's notification command; only divvyd sets it */
     bool warns_in_time;      /* that command is a time warning, which no limit may hold back */
@@ -280,6 +290,15 @@ static inline struct job_label job_label(const struct job_attrs *f)
 static inline uint64_t job_sweep_id(const struct job_attrs *f)
 {
     return f->batch_id ? f->batch_id : f->array_id ? f->array_id : f->id;
+}
+
+/*
+ * Commands about waiting jobs reach only these, unless they name the job. One that is between two
+ * runs is pending too, but it has started.
+ */
+static inline bool job_awaits_first_run(const struct job_attrs *f)
+{
+    return (f->state == JOB_PENDING || f->state == JOB_PREPARING) && !f->has_run;
 }
 
 /* True for a replica or the endpoint of a service. */

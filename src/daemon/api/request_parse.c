@@ -136,7 +136,6 @@ static int read_task(json_t *json, struct api_tasks *ret, struct err *e)
     fields_open(&f, json, "a job", e);
     ret->id = fields_u64(&f, "id", FIELD_REQUIRED, 1, INT64_MAX, 0);
     ret->indices = fields_text(&f, "indices", FIELD_OPTIONAL, JOB_ARRAY_TEXT_MAX);
-    ret->next_run_only = fields_bool(&f, "next_run_only", false);
     ret->batch = fields_bool(&f, "batch", false);
     int r = fields_close(&f, FIELDS_STRICT);
     if (r == 0 && ret->batch && ret->indices)

@@ -40,7 +40,6 @@ int api_read_set_gpu(json_t *json, int *ret_pool, int *ret_mode, struct err *e);
 struct api_tasks {
     uint64_t id;
     const char *indices; /* NULL: the job, or the whole array */
-    bool next_run_only;  /* do not disturb a job that is ending */
     bool batch;          /* it stands for the whole batch file of the job */
 };
 #define API_TASKS_MAX 1000u

@@ -63,7 +63,8 @@ static void requeue(struct job *j, const struct reason *fault, bool is_retry)
 {
     uint32_t number = j->attempt->number;
     struct reason why = {};
-    j->retried += is_retry; /* saved with the reason */
+    if (is_retry)
+        retries_use_one(j);
     reason_add(&why, &(struct reason_clause){ .code = REASON_RETRIED,
                                               .count = is_retry ? j->retried : 0,
                                               .max = is_retry ? j->retries : 0 });
@@ -130,7 +131,8 @@ void attempt_fail_start(struct job *j, const struct err *why)
     (void)snprintf(x->text, sizeof x->text, "%.*s", (int)sizeof x->text - 1, why->text);
     j->attempt->exit_seen_boot_us = now.boot_us;
     j->verdict = JOB_FAILED;
-    if (lacks_devices(j, why) || lacks_supervisor(j))
+    bool may_wait = j->has_run && start_retry_applies(&j->facts, now.wall_us);
+    if (may_wait || lacks_devices(j, why) || lacks_supervisor(j))
         start_retries_on_fault(j);
     if (!j->attempt->later)
         job_log(j, LOG_ERROR, "%s", why->text);

@@ -50,14 +50,13 @@ static void replace_text(const char **text, const char *by)
 int attempt_fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
 {
     struct daemon *d = j->daemon;
-    int r = store_job_spec(d->store, j->id, &s->job, e);
+    int r = store_run_spec(d->store, j->id, &s->job, e);
     auto_json json_t *values = s->job.params ? apply_params(&s->job, j->array_index) : NULL;
     if (r == 0)
         r = store_job_groups(d->store, j->id, &s->groups, &s->group_count, e);
-    if (r == 0)
-        r = output_names_fill(j, s, e);
     if (r < 0)
         return r;
+    output_names_fill(j, s);
     own_variables_forget(s->job.env);
     s->job.request =
         j->request; /* the stored spec is shared by the array's tasks and may have changed */
@@ -69,6 +68,7 @@ int attempt_fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
     s->job.limit_us = eligibility_time_limit(j, job_attempt_limit_us(j), clock_now().wall_us);
     s->reruns_at_limit = retries_apply_at_limit(j, s->job.limit_us);
     s->job.earlier_run_us = j->earlier_run_us;
+    s->job.has_run = j->has_run;
     s->job.submit_wall_us = j->submit_wall_us;
     s->job.notify_only = j->notify_flags & JOB_NOTIFY_ONLY;
     s->job.request.mps = job_uses_mps(j);

@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/killpoint.h"
 #include "base/log.h"
+#include "daemon/attempts/pause_requests.h"
 #include "daemon/attempts/systemd_units.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/job_log.h"
@@ -184,6 +185,7 @@ static void take_started(struct job *j, int dir)
         return; /* already read, or not written yet */
     bool this_boot = strcmp(s.boot_id, clock_boot_id()) == 0;
     a->supervisor = s.supervisor.pid;
+    a->takes_pause = s.takes_pause;
     a->started_boot_us = this_boot ? s.boot_us : 0;
     a->started_wall_us = s.wall_us;
     memcpy(a->isolation, s.isolation, sizeof a->isolation);
@@ -389,7 +391,7 @@ void attempt_reconcile(struct job *j)
     case JOBDIR_STARTED_ALIVE:
         take_started(j, dir);
         stuck_check(j, dir, clock_now().boot_us);
-        if (a->stop || a->limit)
+        if (a->stop || a->limit || a->pause)
             job_defer_action(j);
         break;
     case JOBDIR_STARTED_DEAD:
@@ -505,6 +507,8 @@ void attempt_run_actions(struct job *j)
     }
     if (a->limit)
         write_limit(j);
+    if (a->pause)
+        pause_requests_write(j);
     if (a->stop)
         write_stop(j);
 }

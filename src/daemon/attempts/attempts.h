@@ -208,7 +208,7 @@ int64_t idle_stop_time_us(const struct job *j);
 /* ---- output_names.c ---- */
 
 /* Adapts the file names in `s` to this job of its array, and sets s->claim_output. */
-int output_names_fill(const struct job *j, struct jobdir_spec *s, struct err *e);
+void output_names_fill(const struct job *j, struct jobdir_spec *s);
 /* Stores the numbers that the supervisor chose (default_output.h), and where its output begins. */
 void output_names_on_start(struct job *j, const struct jobdir_started *s);
 

@@ -138,13 +138,10 @@ static void take_renamed(const struct job *j, struct jobdir_started *s)
 
 /* ---- the attempt's own files ---- */
 
-int output_names_fill(const struct job *j, struct jobdir_spec *s, struct err *e)
+void output_names_fill(const struct job *j, struct jobdir_spec *s)
 {
-    int started = j->attempt->number > 1 ? store_job_has_started(j->daemon->store, j->id, e) : 0;
-    if (started < 0)
-        return started;
-    s->claim_output = !started && default_output_is_exclusive(&s->job);
-    s->claim_error = !started && default_error_is_exclusive(&s->job);
+    s->claim_output = !j->has_run && default_output_is_exclusive(&s->job);
+    s->claim_error = !j->has_run && default_error_is_exclusive(&s->job);
     s->job.output_number = s->job.error_number = 0;
     if (text_same(s->job.error, s->job.output)) {
         free((char *)s->job.error); /* errors follow the output, whichever name it gets */
@@ -159,11 +156,10 @@ int output_names_fill(const struct job *j, struct jobdir_spec *s, struct err *e)
         free((char *)*files[i]);
         *files[i] = job_array_output(pattern, array ? j->waits->id : j->id, j->array_index);
     }
-    if (!started && !s->job.append && keeps_earlier_files(j)) {
+    if (!j->has_run && !s->job.append && keeps_earlier_files(j)) {
         keep_earlier_file(j, s, false);
         keep_earlier_file(j, s, true);
     }
-    return 0;
 }
 
 static bool has_new_numbers(const struct job *j, const struct jobdir_started *s)

@@ -234,13 +234,11 @@ void recover_cancellation(struct job *j)
     struct jobdir_notice notice = {};
     if (jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) < 0)
         return;
-    bool keeps_grace = jobdir_read_stop(dir, &notice) == JOBDIR_STOP_PREEMPT;
+    (void)jobdir_read_stop(dir, &notice); /* only the notice matters */
     if (!notice.job_cancelled || j->next_run == NEXT_RUN_NEVER)
         return;
     /* The backup may have a rerun, which these withdraw. */
-    if (j->state == JOB_ENDING && keeps_grace)
-        (void)job_cancel_next_run(j, "", NULL);
-    else if (j->state == JOB_ENDING)
+    if (j->state == JOB_ENDING)
         (void)job_cancel(j, STOP_CANCEL, "", NULL);
     (void)job_set_next_run(j, NEXT_RUN_NEVER, NULL); /* a failed write reloads the state */
 }

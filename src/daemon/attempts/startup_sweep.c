@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/attempts/pause_requests.h"
 #include "daemon/attempts/recall_failure.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stuck.h"
@@ -42,6 +43,7 @@ void attempts_sweep(struct daemon *d)
         if (i <= jobs_active_count(d)) {
             struct job *j = jobs_active(d, i - 1);
             recover_cancellation(j);
+            pause_requests_recover(j);
             attempt_reconcile(j);
             if (job_is_stuck(j))
                 continue;

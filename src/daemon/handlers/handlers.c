@@ -12,7 +12,6 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/stuck.h"
 #include "daemon/jobs/notes/task_record.h"
-#include "daemon/jobs/paused.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/queue/queue.h"
 #include "daemon/store/recovery/damage.h"
@@ -180,9 +179,9 @@ int handlers_view_why(struct daemon *d, uint64_t id, bool is_for_owner, struct w
     AUTO(text) struct text where = TEXT_INIT;
     placement_add_text(&where, &view.place);
     auto_free char *summary =
-        text_fmt("#%s is %s%s%s%s%s", job_label(&view.facts).text, job_state_name(view.state),
-                 where.len ? " on " : "", where.buf, view.reason ? ": " : "",
-                 view.reason ? view.reason : "");
+        text_fmt("#%s is %s%s%s%s%s", job_label(&view.facts).text,
+                 view.paused ? "paused" : job_state_name(view.state), where.len ? " on " : "",
+                 where.buf, view.reason ? ": " : "", view.reason ? view.reason : "");
     ret->summary = handlers_scratch_copy(d, summary);
     if (j && job_is_stuck(j))
         why_view_add(ret, "waits for", "%s, usually by a file server or the GPU driver",
@@ -217,8 +216,6 @@ static int show_job(struct daemon *d, struct route_call *c, struct err *e)
     if (r < 0)
         return r;
     json_t *j = api_job_to_json(&v, c->who);
-    if (job_is_paused(jobs_find(d, v.id)))
-        json_put_bool(j, "paused", true);
     task_record_put_runs(j, d->store, &v);
     if (c->who->is_operator || c->who->uid == v.uid)
         task_record_put_git(j, d->store, &v);

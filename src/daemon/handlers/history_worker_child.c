@@ -65,6 +65,9 @@ void job_view_from_row(const struct job_row *row, struct reason *why, struct job
                               .exit = row->last.exit,
                               .enforced = -1 };
     ret->mem_bytes = ret->cpu_milli = 0; /* job_view_add_spec fills in the requested amounts */
+    bool ended_between_runs = row->has_run && row->last.outcome == JOB_PENDING;
+    if (ended_between_runs) /* past_run_us has its last attempt */
+        ret->left_wall_us = ret->start_wall_us;
 }
 
 void job_view_add_spec(const struct job_spec *s, struct job_view *v)

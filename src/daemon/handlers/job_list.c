@@ -14,7 +14,6 @@
 #include "core/job/job_array.h"
 #include "daemon/api/route.h"
 #include "daemon/store/history/job_notes.h"
-#include "daemon/jobs/paused.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/jobs/notes/task_record.h"
 
@@ -214,8 +213,6 @@ static bool add_with_extras(struct list *l, const struct job_view *v, enum job_v
                             uint64_t last)
 {
     auto_json json_t *j = l->filter->brief ? job_view_to_brief_json(v) : job_view_to_json(v, whom);
-    if (job_is_paused(jobs_find(l->daemon, v->id)))
-        json_put_bool(j, "paused", true);
     if (shows_runs(l, v))
         task_record_put_runs(j, l->daemon->store, v);
     if (shows_git(v, whom))
@@ -235,7 +232,7 @@ static bool add_view(struct list *l, struct job_view *v, uint64_t last)
         return false;
     }
     bool has_records = shows_runs(l, v) || shows_git(v, whom);
-    if (has_records || l->folds_sweeps || job_is_paused(jobs_find(l->daemon, v->id)))
+    if (has_records || l->folds_sweeps)
         return add_with_extras(l, v, whom, last);
     return api_jobs_add(l->out, v, whom, last);
 }

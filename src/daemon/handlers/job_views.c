@@ -181,6 +181,7 @@ void handlers_view_live(struct daemon *d, const struct job *j, bool explain, str
                             .reason = stored_reason(j),
                             .attempt = j->attempts,
                             .runs_again = job_expects_rerun(j),
+                            .paused = j->paused_by_owner,
                             .tasks = request_tasks(&j->request),
                             .start_wall_us = start_wall(a),
                             .enforced = -1 };

@@ -49,6 +49,15 @@ int64_t job_attempt_limit_us(const struct job *j)
     return j->limit_us ? MAX_OF(j->limit_us - j->earlier_run_us, CLOCK_SECOND) : 0;
 }
 
+int64_t job_attempt_run_us(const struct job *j, struct now now)
+{
+    const struct attempt *a = j->attempt;
+    if (!a->started_boot_us)
+        return a->ran_before_reboot_us;
+    int64_t end_us = a->exit.ended_boot_us ? a->exit.ended_boot_us : now.boot_us;
+    return MAX_OF(end_us - a->started_boot_us, 0);
+}
+
 bool job_uses_mps(const struct job *j)
 {
     return j->request.mps && !job_share_is_replaced(j);

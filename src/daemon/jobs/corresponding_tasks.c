@@ -24,7 +24,7 @@ static bool has_corresponding(const struct eligibility *w)
 
 void corresponding_add_job(struct job *j)
 {
-    j->awaits_peer = j->state == JOB_PENDING && j->waits && has_corresponding(j->waits);
+    j->awaits_peer = eligibility_has_dependency(j) && has_corresponding(j->waits);
 }
 
 void corresponding_reset(struct daemon *d, struct eligibility *w)

@@ -106,6 +106,8 @@ int64_t eligibility_next_time_event(const struct job *j, int64_t now_wall_us)
     int64_t last = eligibility_last_start(j);
     if (j->state != JOB_PENDING)
         return INT64_MAX;
+    if (j->retry_wall_us && j->retry_wall_us < last)
+        last = j->retry_wall_us;
     return j->begin_wall_us > now_wall_us && j->begin_wall_us < last ? j->begin_wall_us : last;
 }
 
@@ -114,10 +116,17 @@ bool eligibility_lacks_slot(const struct job *j)
     return j->waits && j->waits->array.running_max && !j->slot;
 }
 
+bool eligibility_has_dependency(const struct job *j)
+{
+    bool is_started_task = j->array_id && j->has_run;
+    return j->state == JOB_PENDING && j->waits && !is_started_task;
+}
+
 bool eligibility_awaits_common_dependency(const struct job *j)
 {
     const struct eligibility *w = j->waits;
-    return w && w->depend.count > depend_list_count(&w->depend, DEPEND_AFTERCORR);
+    return eligibility_has_dependency(j) &&
+           w->depend.count > depend_list_count(&w->depend, DEPEND_AFTERCORR);
 }
 
 static bool awaits_own_terms(const struct job *j, struct now now)

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "daemon/jobs/dependencies.h"
+#include "daemon/jobs/retries.h"
 #include "daemon/store/job_dependencies.h"
 
 #define CHECKS_PER_ITERATION 256 /* each queries the database; serve clients in between */
@@ -168,7 +169,7 @@ static void on_unsatisfiable(struct daemon *d, struct eligibility *w, char *take
     }
     for (size_t i = 0; i < task_count(w); i++) {
         struct job *j = eligibility_task_at(d, w, i);
-        if (j && j->state == JOB_PENDING)
+        if (j && eligibility_has_dependency(j))
             drop_unsatisfiable(j, NULL, why);
     }
 }
@@ -238,6 +239,8 @@ static void check_times(struct job *j, int64_t now_wall_us)
 {
     if (j->state != JOB_PENDING)
         return;
+    if (j->retry_wall_us && j->retry_wall_us <= now_wall_us)
+        retries_end_delay(j);
     if (now_wall_us <= eligibility_last_start(j)) {
         eligibility_apply(j);
         return;

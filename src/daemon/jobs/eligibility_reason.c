@@ -87,7 +87,9 @@ bool eligibility_reason(const struct job *j, struct reason *ret)
     if (j->state != JOB_PENDING || (!j->blocked && !j->daemon->paused))
         return false;
     ret->count = 0;
-    if (j->refusal && !j->hold) {
+    if (j->paused_by_owner) {
+        REASON_ADD(ret, REASON_PAUSED_OWNER, .job = j->id);
+    } else if (j->refusal && !j->hold) {
         struct reason_clause c = { .code = REASON_NOT_ALLOWED };
         text_fit(c.text, sizeof c.text, j->refusal);
         reason_add(ret, &c);
@@ -98,6 +100,10 @@ bool eligibility_reason(const struct job *j, struct reason *ret)
         add_verbatim(ret, j->daemon->paused);
     } else if (j->hold) {
         job_hold_reason(j, ret);
+    } else if (j->retry_wall_us) {
+        job_why(j, ret);
+        REASON_ADD(ret, REASON_RETRY_DELAYED, .job = j->id, .count = j->quick_failures,
+                   .from_wall_us = j->retry_wall_us);
     } else if (hook_lacks_slot(j)) {
         add_verbatim(ret, "waiting for earlier notification commands");
     } else if (j->awaits_peer || eligibility_awaits_common_dependency(j)) {

@@ -23,7 +23,7 @@ static bool has_failed(const struct job *j)
 /* A released sweep goes on until as many jobs have failed again. */
 static bool is_due(const struct job *j, uint64_t failed, bool is_new)
 {
-    if (j->state != JOB_PENDING || j->hold || !j->max_failures)
+    if (!job_awaits_first_run(&j->facts) || j->hold || !j->max_failures)
         return false;
     return is_new ? failed >= j->max_failures : failed % j->max_failures == 0;
 }

@@ -25,7 +25,7 @@ static bool read_cause(const struct job *j, struct reason *ret)
 static int replace_cause(struct job *j, const char *cause, struct err *e)
 {
     struct reason why;
-    if (j->state != JOB_PENDING)
+    if (j->state != JOB_PENDING || j->moving)
         return 0;
     if (cause)
         describe(j, cause, &why);
@@ -41,7 +41,7 @@ int job_set_hold(struct job *j, enum job_hold hold, const char *cause, struct er
     struct daemon *d = j->daemon;
     if (!commit_begin_write(d))
         return commit_write_error(d, e);
-    if (hold && job_awaits_memory(j) && !job_unplace(j))
+    if (hold && !j->moving && job_awaits_memory(j) && !job_unplace(j))
         return commit_write_error(d, e);
     int r = store_set_hold(d->store, j->id, hold, e);
     if (r >= 0)

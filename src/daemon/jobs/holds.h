@@ -1,8 +1,8 @@
 /*
  * holds.h - sets and explains the hold of a job (enum job_hold).
  *
- * A hold can be set in every unfinished state, and takes effect whenever the job is pending. A job
- * that is preparing gives up its placement. One that has started is not disturbed.
+ * A hold can be set in every unfinished state, and takes effect whenever the job is pending,
+ * except in a move. A job that is preparing gives up its placement. One that runs is not disturbed.
  *
  *     job_set_hold(j, JOB_HOLD_USER, NULL, e);
  *     job_set_hold(j, JOB_HOLD_NONE, NULL, e);

@@ -126,10 +126,17 @@ void hook_request_slot(struct job *j);
 
 void start_retries_done(struct jobs *all);
 
-/* A held or refused job, or one that awaits its next try or `aftercorr`, gives up its slot. */
+/* A hold lets a move go on. */
+static inline bool job_is_kept_by_command(const struct job *j)
+{
+    return (j->hold && !j->moving) || j->paused_by_owner;
+}
+
+/* Such a job, a refused one, or one that awaits its next try or `aftercorr`, gives up its slot. */
 static inline bool job_is_set_aside(const struct job *j)
 {
-    return j->hold || j->refusal || j->retry_delayed || j->awaits_peer;
+    bool awaits_try = j->retry_delayed || j->retry_wall_us;
+    return job_is_kept_by_command(j) || j->refusal || awaits_try || j->awaits_peer;
 }
 
 /* ---- tcp_ports.c ---- */
@@ -138,6 +145,8 @@ void port_release(struct job *j);
 
 /* ---- eligibility.c ---- */
 
+/* Do the dependencies in j->waits apply to it? Those of an array hold back no task that has started. */
+bool eligibility_has_dependency(const struct job *j);
 /* Schedules `w` for re-evaluation in this loop iteration. */
 void eligibility_invalidate(struct daemon *d, struct eligibility *w);
 /* Latest start that still meets the job's deadline; INT64_MAX if it has none. */

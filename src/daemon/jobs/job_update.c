@@ -200,7 +200,7 @@ static void set_running_max(struct daemon *d, struct eligibility *w, uint32_t mo
         struct job *j = jobs_find(d, eligibility_task_id(w, i));
         if (!j || job_state_ended(j->state))
             continue;
-        j->slot = most && j->state != JOB_PENDING;
+        j->slot = most && (j->state != JOB_PENDING || j->moving);
         w->slots += j->slot;
     }
 }

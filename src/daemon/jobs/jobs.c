@@ -498,6 +498,7 @@ static void propagate_state(struct job *j)
     if (j->state == JOB_PENDING) {
         j->daemon->jobs->auto_sized_for = 0;
         readmission_request(j);
+        eligibility_schedule_times(j);
         eligibility_on_hold_change(j);
     } else if (j->state == JOB_RUNNING || job_state_ended(j->state)) {
         eligibility_on_state_change(j);
@@ -543,8 +544,13 @@ static int write_event(struct job *j, enum job_event ev, enum job_state to,
         forget_warnings(j);
     if (j->resumable)
         follow_move(j, ev, to);
+    if (ev == JOB_EV_REQUEUE && j->attempt->started_wall_us) {
+        j->has_run = true;
+        j->past_run_us += job_attempt_run_us(j, now);
+    }
+    bool has_new_facts = j->resumable || ev == JOB_EV_REQUEUE;
     int r = job_write(j, to, to == JOB_ENDING ? j->verdict : JOB_PENDING, why, now, e);
-    return r < 0 || !j->resumable ? r : store_set_why(j->daemon->store, &j->facts, j->why, e);
+    return r < 0 || !has_new_facts ? r : store_set_why(j->daemon->store, &j->facts, j->why, e);
 }
 
 bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
@@ -601,7 +607,7 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
 
 void job_ready(struct job *j)
 {
-    if (j->hold)
+    if (job_is_kept_by_command(j))
         (void)job_unplace(j); /* a failed write reloads the state */
     else if (!job_begin_memory_wait(j))
         job_launch(j);

@@ -105,12 +105,14 @@ struct attempt {
     bool launch;  /* after the commit: create the job directory and start the supervisor */
     bool stop;    /* after the commit: write the `stop` file */
     bool limit;   /* after the commit: send the time limit to the supervisor */
+    bool pause;   /* after the commit: tell the supervisor whether the job is paused */
     bool remove;  /* after the commit: remove the job directory */
     bool faulted; /* one of its GPUs failed: the time is not charged */
     struct attempt_fault fault;     /* last fault on one of its allocations */
     bool requeue;                   /* its exit has a cause that reruns it; see job_runs_again */
     bool later;                     /* with `requeue`: it never ran (start_retries.h) */
     uint64_t preempted_for;         /* the job that preempts it; 0: none */
+    bool takes_pause;               /* its supervisor obeys the file `pause` */
     bool unlocked;                  /* any GPU clocks that it locked have been reset */
     bool reported_gpu_oom;          /* gpu_oom of its `exit` file */
     bool unit_requested;            /* a systemd StartUnit request is pending */
@@ -225,6 +227,8 @@ bool job_is_under_way(const struct job *j);
 int64_t job_clock_start_us(const struct job *j);
 /* The part of its time limit that its attempt has; 0: none. */
 int64_t job_attempt_limit_us(const struct job *j);
+/* For how long its attempt has run until its exit, or until now; 0: it has not started. */
+int64_t job_attempt_run_us(const struct job *j, struct now now);
 /* True if it has --mps, and runs in a share. */
 bool job_uses_mps(const struct job *j);
 /* Returns the stored reason, or else one derived from the exit. May have no clauses. */

@@ -33,7 +33,7 @@ void moved_on_stopped(struct job *j)
     j->moves++;
     j->moved_for = a->stopped_by.for_job;
     j->moved_wall_us = ledger_ended_wall_us(a, clock_now());
-    j->earlier_run_us += MAX_OF(a->exit.ended_boot_us - a->started_boot_us, 0);
+    j->earlier_run_us += job_attempt_run_us(j, clock_now());
 }
 
 void moved_on_placed(struct job *j, struct now now)
@@ -58,10 +58,11 @@ void moved_give_up(struct job *j)
     port_release(j);
     job_time_on_requeued(&j->facts);
     job_enqueue(j);
+    eligibility_on_hold_change(j); /* a hold applies from now on */
     readmission_request(j);
     struct reason why = { .count = 1, .clauses = { { .code = REASON_VERBATIM } } };
     text_fit(why.clauses[0].text, sizeof why.clauses[0].text,
-             j->hold ? "it was held while it moved" : JOB_NOT_MOVED);
+             j->paused_by_owner ? "it was paused while it moved" : JOB_NOT_MOVED);
     job_log(j, LOG_NOTE, "requeued: %s", why.clauses[0].text);
     if (job_write(j, JOB_PENDING, JOB_PENDING, &why, clock_now(), &e) < 0 ||
         store_set_attrs(d->store, &j->facts, j->notify_flags, j->why, &e) < 0)

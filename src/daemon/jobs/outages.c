@@ -112,7 +112,7 @@ static struct directory *directory_of(struct outage *o, const struct job *j)
     if (dir)
         return dir;
     struct job_spec spec = {};
-    (void)store_job_spec(j->daemon->store, j->id, &spec, NULL); /* its launch reports a failure */
+    (void)store_run_spec(j->daemon->store, j->id, &spec, NULL); /* its launch reports a failure */
     dir = find_directory(o, &spec);
     job_spec_done(&spec);
     map_put(&o->submissions, submission, dir);

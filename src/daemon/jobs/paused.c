@@ -1,34 +1,32 @@
 #include "daemon/jobs/paused.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
-#include <string.h>
-#include <unistd.h>
+#include "daemon/jobs/internal.h"
+#include "daemon/store/job_update.h"
 
-#include "daemon/daemon.h"
-#include "daemon/jobs/job_log.h"
-
-#define PAUSED_FILE "paused"
-
-void job_record_pause(const struct job *j, int dir, int signal)
+static int set_pause(struct job *j, bool paused, bool keeps_gpu, struct err *e)
 {
-    if (signal == SIGSTOP || signal == SIGCONT)
-        api_job_changed(j->daemon->api, j->id);
-    if (signal == SIGCONT)
-        (void)unlinkat(dir, PAUSED_FILE, 0); /* it may be absent */
-    if (signal != SIGSTOP)
-        return;
-    auto_close int fd = openat(dir, PAUSED_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    if (fd < 0)
-        job_log(j, LOG_ERROR, "cannot record that it is paused: %s", strerror(errno));
+    struct daemon *d = j->daemon;
+    if (!commit_begin_write(d))
+        return commit_write_error(d, e);
+    if (paused && job_awaits_memory(j) && !job_unplace(j))
+        return commit_write_error(d, e);
+    j->paused_by_owner = paused;
+    j->pause_keeps_gpu = keeps_gpu;
+    if (j->attempt) {
+        j->attempt->pause = true;
+        job_defer_action(j);
+    }
+    eligibility_on_hold_change(j);
+    api_job_changed(d->api, j->id);
+    return store_set_why(d->store, &j->facts, j->why, e);
 }
 
-bool job_is_paused(const struct job *j)
+int job_pause(struct job *j, bool keeps_gpu, struct err *e)
 {
-    auto_close int dir = -1;
-    if (!j || j->state != JOB_RUNNING)
-        return false;
-    return jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) == 0 &&
-           faccessat(dir, PAUSED_FILE, F_OK, 0) == 0;
+    return set_pause(j, true, keeps_gpu, e);
+}
+
+int job_resume(struct job *j, struct err *e)
+{
+    return set_pause(j, false, false, e);
 }

@@ -1,17 +1,19 @@
 /*
- * paused.h - whether a running job is paused.
+ * paused.h - the pause that a job's owner has asked for.
  *
- * A job is paused from a SIGSTOP to the next SIGCONT that divvyd passes on. The record is a file in
- * the job directory, so it outlives divvyd and ends with the attempt.
+ * It is a stored fact of a job that has started, and lasts through the end of an attempt and a restart
+ * of divvyd. Meanwhile the job's processes are suspended, and a pending job does not start.
+ *
+ *     job_pause(j, false, e);
+ *     job_resume(j, e);
  */
 #ifndef DIVVY_DAEMON_JOBS_PAUSED_H
 #define DIVVY_DAEMON_JOBS_PAUSED_H
 
 #include "daemon/jobs/jobs.h"
 
-/* Call it after a signal was requested in the job directory `dir`. */
-void job_record_pause(const struct job *j, int dir, int signal);
-/* `j` may be NULL. */
-bool job_is_paused(const struct job *j);
+/* Errors are failed writes, which reload the state. */
+int job_pause(struct job *j, bool keeps_gpu, struct err *e);
+int job_resume(struct job *j, struct err *e);
 
 #endif

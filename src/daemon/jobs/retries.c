@@ -1,6 +1,9 @@
 #include "daemon/jobs/retries.h"
 
+#include "core/job/start/retry_delay.h"
 #include "daemon/jobs/internal.h"
+#include "daemon/jobs/job_log.h"
+#include "daemon/store/job_update.h"
 #include "daemon/store/retries.h"
 
 /* A retry that cannot meet the deadline would only turn the job's result into `cancelled`. */
@@ -26,9 +29,35 @@ static bool is_covered(const struct job *j, enum job_state verdict)
     }
 }
 
+static uint32_t count_quick_failures(const struct job *j, struct now now)
+{
+    return retry_count_quick_failures(j->quick_failures, j->verdict, job_attempt_run_us(j, now));
+}
+
 bool retries_apply(const struct job *j)
 {
-    return has_retry_at(j, clock_now().wall_us) && is_covered(j, j->verdict);
+    struct now now = clock_now();
+    int64_t delay_us = retry_delay_us(count_quick_failures(j, now));
+    return has_retry_at(j, now.wall_us + delay_us) && is_covered(j, j->verdict);
+}
+
+void retries_use_one(struct job *j)
+{
+    struct now now = clock_now();
+    j->retried++;
+    j->quick_failures = count_quick_failures(j, now);
+    int64_t delay_us = retry_delay_us(j->quick_failures);
+    j->retry_wall_us = delay_us ? now.wall_us + delay_us : 0;
+}
+
+void retries_end_delay(struct job *j)
+{
+    struct err e = ERR_INIT;
+    j->retry_wall_us = 0;
+    if (store_set_why(j->daemon->store, &j->facts, j->why, &e) < 0)
+        job_log(j, LOG_ERROR, "%s", e.text);
+    eligibility_on_hold_change(j);
+    api_job_changed(j->daemon->api, j->id);
 }
 
 bool retries_apply_at_limit(const struct job *j, int64_t limit_us)

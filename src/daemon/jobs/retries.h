@@ -15,6 +15,10 @@
 
 /* True if the job is retried after its attempt, judging by the verdict so far. */
 bool retries_apply(const struct job *j);
+/* Call it before the job is requeued, which saves the count and any delay (retry_delay.h). */
+void retries_use_one(struct job *j);
+/* Lets a pending job with retry_wall_us start. Requires an open transaction. */
+void retries_end_delay(struct job *j);
 /* A forecast for an attempt that starts now: is the job retried if it reaches this time limit? */
 bool retries_apply_at_limit(const struct job *j, int64_t limit_us);
 

@@ -32,7 +32,7 @@ static struct stop_subject subject_of(const struct job *j)
     AUTO(job_spec) struct job_spec spec = {};
     struct preempted_row preempted = {};
     struct store *store = j->daemon->store;
-    bool known = store_job_spec(store, j->id, &spec, NULL) == 0;
+    bool known = store_run_spec(store, j->id, &spec, NULL) == 0;
     (void)store_read_preempted(store, j->id, 0, &preempted, NULL); /* then none is excused */
     return (struct stop_subject){ .cancelled = is_cancelled(j),
                                   .interactive = j->attached,
@@ -211,7 +211,7 @@ int job_stop(struct job *j, const struct stop *s, const struct reason *why, stru
     return r;
 }
 
-/* It may be in a long grace period. That goes on if only its next run was cancelled. */
+/* It may be in a long grace period. */
 static bool is_being_preempted(const struct job *j)
 {
     bool awaits_exit = j->state == JOB_ENDING && !j->attempt->exit_seen_boot_us;
@@ -432,38 +432,4 @@ bool job_withdraw(struct job *j, enum withdrawal how, struct err *e)
 {
     struct stop s = stop_by_rule(STOP_CANCEL);
     return job_cancel_for(j, &s, j->user, withdrawal_name(how), "", e);
-}
-
-/* A stop that is under way keeps its rule, so its sentence still needs the cause. */
-static void add_cause_of_stop(struct reason *why, const struct job *j)
-{
-    enum stop_rule rule = j->attempt->stopped_by.rule;
-    struct reason stop;
-    if (rule == STOP_NONE || rule == STOP_REQUEUE || j->attempt->exit_seen_boot_us)
-        return;
-    job_why(j, &stop);
-    for (size_t i = begins_with_action(&stop) ? 1 : 0; i < stop.count; i++)
-        reason_add(why, &stop.clauses[i]);
-}
-
-bool job_cancel_next_run(struct job *j, const char *who, struct err *e)
-{
-    struct reason why = {};
-    if (j->state != JOB_ENDING)
-        return job_cancel(j, STOP_CANCEL, who, e);
-    bool loses_rerun = job_expects_rerun(j);
-    if (job_set_next_run(j, NEXT_RUN_NEVER, e) < 0)
-        return false;
-    if (!loses_rerun)
-        return true;
-    name_requester(&why, REASON_CANCELLED, who);
-    add_cause_of_stop(&why, j);
-    job_log(j, LOG_NOTE, "its next run was cancelled by %s", who);
-    if (!mark_cancelled(j, &why)) {
-        commit_write_error(j->daemon, e);
-        return false;
-    }
-    /* The same stop again, so that the job's directory has the cancellation for a restore. */
-    struct stop under_way = j->attempt->stopped_by;
-    return under_way.rule == STOP_NONE || request_stop(j, &under_way, e) == 0;
 }

@@ -49,9 +49,6 @@ bool job_cancel_for(struct job *j, const struct stop *stop, const char *who, con
 /* As job_cancel, for the owner of a sweep who gives up this task. */
 bool job_withdraw(struct job *j, enum withdrawal how, struct err *e);
 
-/* As job_cancel, but a job that is ending gets no further signal, and keeps its grace period. */
-bool job_cancel_next_run(struct job *j, const char *who, struct err *e);
-
 /*
  * `divvy requeue`, for a job that has started. If it is being preempted, this ends its grace period.
  * -EBUSY: it has not started, or was cancelled. -EINVAL: it may not run twice.

@@ -14,6 +14,7 @@
 #include "core/job/own_variables.h"
 #include "core/proto/job_change.h"
 #include "daemon/daemon.h"
+#include "daemon/jobs/notes/notes.h"
 #include "daemon/queue/reruns.h"
 #include "daemon/store/history/job_notes.h"
 #include "daemon/store/jobs.h"
@@ -163,13 +164,14 @@ struct earlier_command {
 static int note_task(const struct job_row *row, void *arg)
 {
     const struct earlier_command *c = arg;
-    if (row->state < JOB_STARTING || !row->last.attempt)
+    if (job_awaits_first_run(&row->facts) || !row->last.attempt)
         return 0;
-    auto_json json_t *notes = store_job_notes(c->store, row->id, row->last.attempt);
+    uint32_t attempt = row->last.attempt;
+    auto_json json_t *notes = store_job_notes(c->store, row->id, attempt);
     if (job_notes_find(notes, JOB_PARAMS_EARLIER_COMMAND) >= 0 || !job_notes_add(notes, c->note))
         return 0;
     job_params_put_unused(json_array_get(notes, json_array_size(notes) - 1), c->params, NULL);
-    return store_set_job_notes(c->store, row->id, row->last.attempt, notes, c->err);
+    return store_set_job_notes(c->store, row->id, attempt, notes, c->err);
 }
 
 int corrections_note_earlier_command(struct daemon *d, uint64_t array_id, struct err *e)
@@ -188,4 +190,13 @@ int corrections_note_earlier_command(struct daemon *d, uint64_t array_id, struct
     struct earlier_command command = { d->store, note, spec.params, e };
     struct job_query all = { .array_id = array_id, .limit = (uint32_t)tasks.count };
     return store_each_job(d->store, &all, note_task, &command, e);
+}
+
+void corrections_note_own_command(const struct job *task, const struct job_spec *s)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, "this task was given a command of its own:");
+    shell_quote_args(&t, s->argv, strv_count(s->argv));
+    job_remove_note(task, JOB_PARAMS_EARLIER_COMMAND);
+    job_add_note(task, (struct job_note){ t.buf, JOB_PARAMS_EARLIER_COMMAND, JOB_NOTE_DETAIL });
 }

@@ -14,6 +14,7 @@
 #include "daemon/api/api.h"
 
 struct daemon;
+struct job;
 
 /* True if the change has one of these keys. */
 bool corrections_requested(const json_t *change);
@@ -22,9 +23,11 @@ bool corrections_requested(const json_t *change);
 int corrections_apply(struct job_spec *old, json_t *change, struct job_spec *ret, struct err *e);
 
 /*
- * The tasks of an array share one stored command. Call this before replacing it: each task that has
- * started gets a note with the command that it ran.
+ * Views show one command for all tasks of an array. Call this before replacing it: each task that has
+ * started gets a note with the command that it keeps.
  */
 int corrections_note_earlier_command(struct daemon *d, uint64_t array_id, struct err *e);
+/* The same for a task that a change has named, and that gets the command of `s`. */
+void corrections_note_own_command(const struct job *task, const struct job_spec *s);
 
 #endif

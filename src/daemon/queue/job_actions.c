@@ -1,8 +1,9 @@
-/* Cancel, hold, release, requeue and signal requests, for jobs, arrays and batch files. */
+/* The verbs that act on jobs, arrays and batch files, from cancel to signal. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 
 #include "base/location/id_prefix.h"
@@ -12,6 +13,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/paused.h"
 #include "daemon/jobs/readmission.h"
+#include "daemon/jobs/retries.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/users/users.h"
@@ -29,13 +31,14 @@ struct action {
     enum job_action what;
     const struct job_signal *signal; /* with JOB_ACTION_SIGNAL */
     const struct job *affected;      /* one of the jobs, unless they were cancelled */
-    bool next_run_only;              /* with JOB_ACTION_CANCEL: see job_cancel_next_run */
     bool waiting_only;               /* with JOB_ACTION_CANCEL: a job that has started is refused */
     bool by_filter;        /* the jobs were selected by a filter or as a sweep, not named */
     bool singly;           /* the item names tasks or a line, and not a whole array */
+    bool whole_array;      /* it is the ID of an array, without indices */
     bool skips_unsuitable; /* a job in the wrong state is no failure */
     size_t done, failed;
     size_t started;   /* how many of those that were held have no further run before them */
+    size_t paused;    /* the jobs that a release has left paused */
     struct err first; /* first failure */
     bool mixed;       /* a later failure has another code */
 };
@@ -49,9 +52,16 @@ static int hold(struct job *j, const struct api_caller *who, struct err *e)
     return job_set_hold(j, asked, NULL, e);
 }
 
-static bool has_started(const struct job *j)
+static bool is_in_queue(const struct job *j)
 {
-    return j->state != JOB_PENDING && j->state != JOB_PREPARING;
+    return j->state == JOB_PENDING || j->state == JOB_PREPARING;
+}
+
+/* Does a command about waiting jobs reach it? One that has started, it must name. */
+static bool counts_as_waiting(const struct action *a, const struct job *j)
+{
+    bool is_named = !a->by_filter && !a->skips_unsuitable && !a->whole_array;
+    return is_named ? is_in_queue(j) : job_awaits_first_run(&j->facts);
 }
 
 static bool awaits_new_try(const struct job *j)
@@ -61,10 +71,19 @@ static bool awaits_new_try(const struct job *j)
     return failed_to_start || awaits_probe;
 }
 
+static bool can_be_released(const struct job *j)
+{
+    return j->hold || j->retry_wall_us || awaits_new_try(j);
+}
+
 static int release(struct job *j, const struct api_caller *who, struct err *e)
 {
     bool tries_again = awaits_new_try(j);
-    if (!j->hold && !tries_again)
+    if (!can_be_released(j) && j->paused_by_owner)
+        return err_set(e, -EALREADY,
+                       "job %s is paused, and not held; divvy resume %s%s continues it",
+                       job_label(&j->facts).text, id_prefix(""), job_label(&j->facts).text);
+    if (!can_be_released(j))
         return err_set(e, -EALREADY, "job %s is not held", job_label(&j->facts).text);
     if (j->hold == JOB_HOLD_OPERATOR && !who->is_operator)
         return err_set(e, -EPERM, "job %s is held by an operator; only operators can release it",
@@ -73,55 +92,81 @@ static int release(struct job *j, const struct api_caller *who, struct err *e)
     int r = job_set_hold(j, JOB_HOLD_NONE, NULL, e);
     if (r == 0 && tries_again)
         start_retries_release(j);
+    if (r == 0 && j->retry_wall_us)
+        retries_end_delay(j);
     return r;
 }
 
-/* Signals are delivered at once and are not stored in the database. */
-static int send_signal(const struct job *j, const struct job_signal *s, struct err *e)
+static int pause_or_hold(const struct action *a, struct job *j, struct err *e)
+{
+    return job_awaits_first_run(&j->facts) ? hold(j, a->who, e) : job_pause(j, false, e);
+}
+
+static int resume(const struct action *a, struct job *j, struct err *e)
+{
+    bool was_paused = j->paused_by_owner;
+    int r = was_paused ? job_resume(j, e) : 0;
+    if (r == 0 && can_be_released(j))
+        return release(j, a->who, e);
+    if (r == 0 && !was_paused)
+        return err_set(e, -EALREADY, "job %s is not held or paused", job_label(&j->facts).text);
+    return r;
+}
+
+static bool reaches_whole_job(const struct job_signal *s)
+{
+    bool has_target = s->to != SIGNAL_TARGET_DEFAULT && s->to != SIGNAL_TARGET_ALL;
+    return !has_target && s->step == JOB_SIGNAL_NO_STEP;
+}
+
+/* SIGSTOP pauses a job on its GPU. Other signals are delivered at once, and are not stored. */
+static int send_signal(struct job *j, const struct job_signal *s, struct err *e)
 {
     auto_close int dir = -1;
     if (j->state != JOB_RUNNING)
         return err_set(e, -EBUSY, "job %s is %s; only running jobs can be sent a signal",
                        job_label(&j->facts).text, job_state_name(j->state));
+    if (s->signal == SIGSTOP && reaches_whole_job(s))
+        return j->paused_by_owner ? 0 : job_pause(j, true, e);
+    if (s->signal == SIGCONT && reaches_whole_job(s) && j->paused_by_owner)
+        return job_resume(j, e);
     int r = jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, e);
-    if (r == 0)
-        r = jobdir_write_signal(dir, s, e);
-    if (r == 0 && s->step == JOB_SIGNAL_NO_STEP)
-        job_record_pause(j, dir, s->signal);
-    return r;
+    return r < 0 ? r : jobdir_write_signal(dir, s, e);
 }
 
 static int cancel(const struct action *a, struct job *j, struct err *e)
 {
     const char *who = user_name(a->daemon, a->who->uid);
     bool withdraws = a->singly && !a->by_filter && a->who->uid == j->uid;
-    if (a->waiting_only && has_started(j) && !a->next_run_only)
+    if (a->waiting_only && !counts_as_waiting(a, j))
         return err_set(e, -EBUSY, "job %s has started, so it was not cancelled",
                        job_label(&j->facts).text);
-    if (withdraws && (j->array_id || j->batch_id) && !a->next_run_only)
+    if (withdraws && (j->array_id || j->batch_id))
         return job_withdraw(j, WITHDRAWAL_SINGLY, e) ? 0 : e->code;
-    bool done =
-        a->next_run_only ? job_cancel_next_run(j, who, e) : job_cancel(j, STOP_CANCEL, who, e);
-    return done ? 0 : e->code;
+    return job_cancel(j, STOP_CANCEL, who, e) ? 0 : e->code;
 }
 
 static int act_on(struct action *a, struct job *j, struct err *e)
 {
     bool allowed = a->what == JOB_ACTION_CANCEL || a->what == JOB_ACTION_SIGNAL;
-    if (!allowed && replica_refuse_request(j, "held, released or requeued", e) < 0)
+    if (!allowed && replica_refuse_request(j, "held, paused or requeued", e) < 0)
         return e->code;
     switch (a->what) {
     case JOB_ACTION_CANCEL:
         return cancel(a, j, e);
     case JOB_ACTION_HOLD:
-        a->started += has_started(j) && !job_expects_rerun(j);
+        a->started += (!is_in_queue(j) || j->moving) && !job_expects_rerun(j);
         return hold(j, a->who, e);
     case JOB_ACTION_RELEASE:
         return release(j, a->who, e);
+    case JOB_ACTION_PAUSE:
+        return pause_or_hold(a, j, e);
+    case JOB_ACTION_RESUME:
+        return resume(a, j, e);
     case JOB_ACTION_SIGNAL:
         return send_signal(j, a->signal, e);
     case JOB_ACTION_REQUEUE_HOLD: {
-        int r = has_started(j) ? job_requeue(j, user_name(a->daemon, a->who->uid), e) : 0;
+        int r = !is_in_queue(j) ? job_requeue(j, user_name(a->daemon, a->who->uid), e) : 0;
         return r < 0 ? r : hold(j, a->who, e);
     }
     case JOB_ACTION_REQUEUE:
@@ -144,7 +189,8 @@ static void log_author(const struct action *a)
     static const char *const verbs[] = {
         [JOB_ACTION_HOLD] = "held",        [JOB_ACTION_RELEASE] = "released",
         [JOB_ACTION_REQUEUE] = "requeued", [JOB_ACTION_REQUEUE_HOLD] = "requeued and held",
-        [JOB_ACTION_SIGNAL] = "signalled",
+        [JOB_ACTION_SIGNAL] = "signalled", [JOB_ACTION_PAUSE] = "paused",
+        [JOB_ACTION_RESUME] = "resumed",
     };
     if (a->affected && a->done)
         job_log_author(a->affected, a->done, a->who->uid, verbs[a->what]);
@@ -165,15 +211,18 @@ static bool suits(enum job_action what, const struct job *j)
         return false;
     switch (what) {
     case JOB_ACTION_HOLD:
-        return !has_started(j) || job_expects_rerun(j);
+        return job_awaits_first_run(&j->facts);
     case JOB_ACTION_RELEASE:
-        return j->hold || awaits_new_try(j);
+        return can_be_released(j);
+    case JOB_ACTION_RESUME:
+        return can_be_released(j) || j->paused_by_owner;
     case JOB_ACTION_SIGNAL:
         return j->state == JOB_RUNNING;
     case JOB_ACTION_REQUEUE:
     case JOB_ACTION_REQUEUE_HOLD:
         return j->state == JOB_RUNNING && job_would_rerun(j, &requeue);
     case JOB_ACTION_CANCEL:
+    case JOB_ACTION_PAUSE:
         break;
     }
     return true;
@@ -183,6 +232,7 @@ static void act(struct action *a, uint64_t id)
 {
     struct err e = ERR_INIT;
     struct job *j = jobs_find(a->daemon, id);
+    a->paused += a->what == JOB_ACTION_RELEASE && j && j->paused_by_owner;
     if (a->skips_unsuitable && !suits(a->what, j))
         return;
     int r = j && !job_state_ended(j->state) ? act_on(a, j, &e) : refuse_ended(a, id, &e);
@@ -194,19 +244,33 @@ static void act(struct action *a, uint64_t id)
     a->done += r >= 0;
 }
 
-/* Acts on all tasks that have not ended. A signal goes only to running tasks. */
+/* A signal goes only to the running tasks of an array, and a hold only to the waiting ones. */
+static bool is_meant_by_array(enum job_action what, const struct job *j)
+{
+    if (what == JOB_ACTION_SIGNAL || what == JOB_ACTION_HOLD)
+        return suits(what, j);
+    return j && !job_state_ended(j->state);
+}
+
 static void act_on_array(struct action *a, const struct eligibility *w)
 {
     uint64_t id = w->id;
     size_t count = w->array.count;
-    bool runs = a->what == JOB_ACTION_SIGNAL;
+    a->whole_array = true;
     for (size_t i = 0; i < count; i++) {
         const struct job *j = jobs_find(a->daemon, eligibility_task_id(w, i));
-        if (j && (runs ? j->state == JOB_RUNNING : !job_state_ended(j->state)))
+        if (is_meant_by_array(a->what, j))
             act(a, j->id);
     }
-    if (runs && !a->done && !a->skips_unsuitable && !a->failed++)
-        (void)err_set(&a->first, -EBUSY, "no task of array %" PRIu64 " is running", id);
+    if (a->done || a->failed || a->skips_unsuitable)
+        return;
+    if (a->what == JOB_ACTION_SIGNAL)
+        a->failed = err_set(&a->first, -EBUSY, "no task of array %" PRIu64 " is running", id) < 0;
+    if (a->what == JOB_ACTION_HOLD)
+        a->failed = err_set(&a->first, -EBUSY,
+                            "all tasks of array %" PRIu64 " have started; to hold the next run of "
+                            "one, name it: divvy hold %s%" PRIu64 "_INDEX",
+                            id, id_prefix(""), id) < 0;
 }
 
 static int act_on_tasks(struct action *a, uint64_t id, const char *indices, struct err *e)
@@ -262,6 +326,13 @@ static char *note_of_started(const struct action *a)
     return text_take(&t);
 }
 
+static char *note_of_paused(size_t count)
+{
+    if (count == 1)
+        return text_dup("1 job stays paused; divvy resume continues it");
+    return text_fmt("%zu jobs stay paused; divvy resume continues them", count);
+}
+
 /* Describes a partial failure or a hold that comes late, or returns NULL. The caller frees it. */
 static char *note_of(const struct action *a)
 {
@@ -269,7 +340,10 @@ static char *note_of(const struct action *a)
         [JOB_ACTION_CANCEL] = "cancelled",  [JOB_ACTION_HOLD] = "held",
         [JOB_ACTION_RELEASE] = "released",  [JOB_ACTION_REQUEUE] = "requeued",
         [JOB_ACTION_REQUEUE_HOLD] = "held", [JOB_ACTION_SIGNAL] = "sent the signal to",
+        [JOB_ACTION_PAUSE] = "paused",      [JOB_ACTION_RESUME] = "resumed",
     };
+    if (a->paused)
+        return note_of_paused(a->paused);
     if (!a->failed)
         return a->started ? note_of_started(a) : NULL;
     auto_free char *count =
@@ -279,12 +353,15 @@ static char *note_of(const struct action *a)
     return text_fmt("%s; %s%s", count, a->failed > 1 ? "the first error: " : "", a->first.text);
 }
 
-/* `model` is an action that has not begun. */
+/* `model` is an action that has not begun. It counts the jobs that stay paused. */
 static int act_on_line(uint64_t id, void *model, struct err *e)
 {
-    struct action a = *(const struct action *)model;
+    struct action *all = model, a = *all;
     a.by_filter = true;
-    if (act_on_item(&a, id, NULL) == 0)
+    a.skips_unsuitable |= a.what == JOB_ACTION_HOLD;
+    int r = act_on_item(&a, id, NULL);
+    all->paused = a.paused;
+    if (r == 0)
         return (int)a.done;
     *e = a.first;
     return e->code;
@@ -304,14 +381,14 @@ static int respond(const struct route_call *c, struct action *a, struct fields *
         r = batch_for_each_line(a->daemon, c, c->id, act_on_line, a, &result, e);
     if (r < 0)
         return r;
-    if (batch)
-        return commit_defer_json(a->daemon, c->req, batch_result_to_json(&result, NULL));
-    if (act_on_item(a, c->id, indices) < 0)
+    if (!batch && act_on_item(a, c->id, indices) < 0)
         return commit_defer_error(a->daemon, c->req, &a->first);
-    if (a->done || !a->skips_unsuitable)
+    if (!batch && (a->done || !a->skips_unsuitable))
         return commit_defer_ok(a->daemon, c->req, note_of(a));
-    result.jobs = json_array();
-    return commit_defer_json(a->daemon, c->req, batch_result_to_json(&result, NULL));
+    if (!batch)
+        result.jobs = json_array();
+    auto_free char *note = note_of(a);
+    return commit_defer_json(a->daemon, c->req, batch_result_to_json(&result, note));
 }
 
 static int control(struct daemon *d, const struct route_call *c, enum job_action what,
@@ -339,6 +416,16 @@ static int hold_job(struct daemon *d, struct route_call *c, struct err *e)
 static int release_job(struct daemon *d, struct route_call *c, struct err *e)
 {
     return control(d, c, JOB_ACTION_RELEASE, e);
+}
+
+static int pause_job(struct daemon *d, struct route_call *c, struct err *e)
+{
+    return control(d, c, JOB_ACTION_PAUSE, e);
+}
+
+static int resume_job(struct daemon *d, struct route_call *c, struct err *e)
+{
+    return control(d, c, JOB_ACTION_RESUME, e);
 }
 
 static int requeue_job(struct daemon *d, struct route_call *c, struct err *e)
@@ -422,7 +509,6 @@ static int cancel_jobs(struct daemon *d, struct route_call *c, struct err *e)
         struct action a = { .daemon = d,
                             .who = c->who,
                             .what = JOB_ACTION_CANCEL,
-                            .next_run_only = items[i].next_run_only,
                             .by_filter = by_filter,
                             .waiting_only = waiting_only,
                             .first = ERR_INIT };
@@ -453,6 +539,8 @@ const struct api_route job_action_routes[] = {
     { "POST", "/v1/jobs/{}/cancel", ROUTE_OWNER, cancel_job, API_BODY_OPTIONAL },
     { "POST", "/v1/jobs/{}/hold", ROUTE_OWNER, hold_job, API_BODY_OPTIONAL },
     { "POST", "/v1/jobs/{}/release", ROUTE_OWNER, release_job, API_BODY_OPTIONAL },
+    { "POST", "/v1/jobs/{}/pause", ROUTE_OWNER, pause_job, API_BODY_OPTIONAL },
+    { "POST", "/v1/jobs/{}/resume", ROUTE_OWNER, resume_job, API_BODY_OPTIONAL },
     { "POST", "/v1/jobs/{}/requeue", ROUTE_OWNER, requeue_job, API_BODY_OPTIONAL },
     { "POST", "/v1/jobs/{}/signal", ROUTE_OWNER, signal_job, API_BODY_JSON },
     { NULL },

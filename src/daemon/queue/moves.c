@@ -7,7 +7,6 @@
 #include "daemon/daemon.h"
 #include "daemon/jobs/futile_stops.h"
 #include "daemon/jobs/moved.h"
-#include "daemon/jobs/paused.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/jobs/stuck.h"
 #include "daemon/reconfig/blockers.h"
@@ -33,22 +32,22 @@ static void read_stored_facts(const struct job *j)
 {
     AUTO(job_spec) struct job_spec spec = {};
     struct attempt *a = j->attempt;
-    if (a->knows_move_facts || store_job_spec(j->daemon->store, j->id, &spec, NULL) < 0)
+    if (a->knows_move_facts || store_run_spec(j->daemon->store, j->id, &spec, NULL) < 0)
         return;
     a->signal_before_us = spec.warning.signal ? spec.warning.before_us : 0;
     a->follows_killed_move = moved_was_killed(j);
     a->knows_move_facts = true;
 }
 
-/* A paused job could not save, a held one would not start again, and one at its limit ends anyway. */
+/* A paused job would not start again, and one at its limit ends anyway. */
 static bool may_stop(uint64_t job_id, void *daemon)
 {
     const struct daemon *d = daemon;
     const struct job *j = jobs_find(d, job_id);
-    if (!j || !job_clock_runs(j) || j->hold)
+    if (!j || !job_clock_runs(j) || j->paused_by_owner)
         return false;
     int64_t needed_us = job_spent_us(j) + d->config.kill_wait_us + j->attempt->signal_before_us;
-    return job_limit_exceeds(&j->facts, needed_us) && !job_is_paused(j);
+    return job_limit_exceeds(&j->facts, needed_us);
 }
 
 /* A program that ignores the signal in its handler, or saves too slowly, loses work at each move. */

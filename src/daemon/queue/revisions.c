@@ -9,7 +9,6 @@
 #include "core/job/job_array.h"
 #include "core/job/sweep/revision.h"
 #include "daemon/daemon.h"
-#include "daemon/jobs/paused.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/queue/queue.h"
 #include "daemon/queue/reruns.h"
@@ -86,11 +85,11 @@ int revisions_select_current(struct daemon *d, struct job_spec *s, struct err *e
 
 /* ---- the new tasks ---- */
 
-/* Returns NULL unless the run is in the queue. */
+/* Returns NULL unless the run is in the queue for the first time. */
 static struct job *pending_job(const struct sweep_change *p, uint64_t id)
 {
     struct job *j = jobs_find(p->daemon, id);
-    return j && j->state == JOB_PENDING ? j : NULL;
+    return j && j->state == JOB_PENDING && job_awaits_first_run(&j->facts) ? j : NULL;
 }
 
 /* A change reaches only the waiting tasks, so the last of them has the sweep's present settings. */
@@ -106,17 +105,17 @@ static enum job_hold hold_of(const struct job *j)
 {
     if (j->hold && j->hold != JOB_HOLD_RESTORE)
         return j->hold;
-    return job_is_paused(j) ? JOB_HOLD_USER : JOB_HOLD_NONE;
+    return j->paused_by_owner ? JOB_HOLD_USER : JOB_HOLD_NONE;
 }
 
-/* The hold that all tasks in that state have. Returns false if there is no such task. */
+/* The hold that all waiting tasks have, or all started ones. False if there is no such task. */
 static bool find_common_hold(const struct sweep_change *p, const struct job_runs *runs,
-                             enum job_state state, enum job_hold *ret)
+                             bool waiting, enum job_hold *ret)
 {
     *ret = JOB_HOLD_NONE;
     for (size_t i = 0; i < runs->count; i++) {
         const struct job *j = jobs_find(p->daemon, runs->items[i].id);
-        if (!j || j->state != state)
+        if (!j || job_state_ended(j->state) || job_awaits_first_run(&j->facts) != waiting)
             continue;
         *ret = hold_of(j);
         if (!*ret)
@@ -128,12 +127,12 @@ static bool find_common_hold(const struct sweep_change *p, const struct job_runs
 /* A held or paused sweep stays so. If all of its values are replaced, their failures hold nothing. */
 static enum job_hold common_hold(const struct sweep_change *p)
 {
-    static const enum job_state deciding[] = { JOB_PENDING, JOB_RUNNING, JOB_STARTING };
+    static const bool waiting[] = { true, false };
     enum job_hold hold = JOB_HOLD_NONE;
-    for (size_t i = 0; i < ARRAY_LEN(deciding); i++) {
-        if (find_common_hold(p, &p->kept, deciding[i], &hold))
+    for (size_t i = 0; i < ARRAY_LEN(waiting); i++) {
+        if (find_common_hold(p, &p->kept, waiting[i], &hold))
             return hold;
-        if (find_common_hold(p, &p->removed, deciding[i], &hold))
+        if (find_common_hold(p, &p->removed, waiting[i], &hold))
             break;
     }
     return job_hold_is_automatic(hold) ? JOB_HOLD_NONE : hold;
@@ -273,8 +272,7 @@ static int drop_waiting(const struct sweep_change *p, json_t *answer, struct err
         struct job *j = jobs_find(p->daemon, p->removed.items[i].id);
         if (!j || job_state_ended(j->state))
             continue;
-        bool waits = j->state == JOB_PENDING || j->state == JOB_PREPARING;
-        if (!waits) {
+        if (!job_awaits_first_run(&j->facts)) {
             running[running_count++] = j->array_index;
             continue;
         }

@@ -29,6 +29,7 @@
 #include "daemon/store/job_update.h"
 #include "daemon/api/route.h"
 #include "daemon/queue/revisions.h"
+#include "daemon/store/task_specs.h"
 
 static void replace(const char **word, char *take_by)
 {
@@ -38,11 +39,22 @@ static void replace(const char **word, char *take_by)
 
 /* ---- pending jobs ---- */
 
-/* A pending job, or the pending tasks of an array. */
+/* The jobs of one change: those that wait for their first run, or one pending job that was named. */
 struct waiting {
     struct job **jobs;
     size_t count, alloc;
 };
+
+static void waiting_done(struct waiting *l)
+{
+    free(l->jobs);
+}
+
+static void add_waiting(struct waiting *l, struct job *j)
+{
+    ARRAY_ROOM(l->jobs, l->alloc, l->count + 1);
+    l->jobs[l->count++] = j;
+}
 
 static void find_waiting(struct daemon *d, uint64_t id, struct waiting *ret)
 {
@@ -50,23 +62,29 @@ static void find_waiting(struct daemon *d, uint64_t id, struct waiting *ret)
     size_t count = w && w->array.count ? w->array.count : 1;
     for (size_t i = 0; i < count; i++) {
         struct job *j = jobs_find(d, w ? eligibility_task_id(w, i) : id);
-        if (!j || j->state != JOB_PENDING)
-            continue;
-        ARRAY_ROOM(ret->jobs, ret->alloc, ret->count + 1);
-        ret->jobs[ret->count++] = j;
+        if (j && j->state == JOB_PENDING && job_awaits_first_run(&j->facts))
+            add_waiting(ret, j);
     }
 }
 
-/* Reads the submitted spec, keeping only the dependencies that are still unmet. */
-static int read_spec(struct daemon *d, uint64_t id, struct job_spec *ret, struct err *e)
+static bool is_started_task(const struct job *j)
 {
-    const struct eligibility *w = eligibility_of(d, id);
+    return j->array_id && j->has_run;
+}
+
+/* Reads the spec to change, keeping only the dependencies that are still unmet. */
+static int read_spec(const struct job *j, struct job_spec *ret, struct err *e)
+{
+    struct store *store = j->daemon->store;
+    bool has_own = is_started_task(j);
     AUTO(text) struct text left = TEXT_INIT;
-    int r = store_job_spec(d->store, id, ret, e);
+    int r = has_own ? store_run_spec(store, j->id, ret, e) : store_job_spec(store, j->id, ret, e);
     if (r < 0)
         return r;
-    if (w && w->depend.count)
-        depend_list_add_text(&left, &w->depend);
+    if (has_own)
+        replace(&ret->array, text_fmt("%u", j->array_index));
+    else if (j->waits && j->waits->depend.count)
+        depend_list_add_text(&left, &j->waits->depend);
     replace(&ret->dependency, left.len ? text_take(&left) : NULL);
     return 0;
 }
@@ -94,18 +112,55 @@ static int check(struct daemon *d, const struct job *j, const struct api_caller 
     return r < 0 ? r : submit_check(d, &owner, s, e);
 }
 
-static int write_all(struct daemon *d, const struct waiting *l, const struct job_spec *s,
-                     const json_t *change, struct err *e)
+/* Call it before the spec of an array is replaced. A task whose start was withdrawn waits again. */
+static int keep_specs_of_started(struct daemon *d, const struct eligibility *w, struct err *e)
 {
-    const struct job *first = l->jobs[0];
+    int r = 0;
+    for (size_t i = 0; r == 0 && i < w->array.count; i++) {
+        const struct job *j = jobs_find(d, eligibility_task_id(w, i));
+        if (!j || job_state_ended(j->state))
+            continue;
+        if (!job_awaits_first_run(&j->facts))
+            r = store_keep_task_spec(d->store, j->id, e);
+        else if (j->attempts || j->start_failed_wall_us)
+            r = store_drop_task_spec(d->store, j->id, e);
+    }
+    return r;
+}
+
+static int write_shared_spec(struct job *first, const struct job_spec *s, const json_t *change,
+                             struct err *e)
+{
+    struct daemon *d = first->daemon;
     uint64_t id = first->array_id ? first->array_id : first->id;
-    int r = corrections_requested(change) ? store_set_environment(d->store, id, s->env, e) : 0;
+    int r = first->array_id ? keep_specs_of_started(d, first->waits, e) : 0;
+    if (r == 0 && corrections_requested(change))
+        r = store_set_environment(d->store, id, s->env, e);
     if (r == 0 && first->array_id && job_change_has(change, "argv"))
         r = corrections_note_earlier_command(d, id, e);
     if (r == 0)
         r = store_set_spec(d->store, id, s, e);
-    if (r == 0)
-        r = eligibility_change(l->jobs[0], s, e);
+    return r < 0 ? r : eligibility_change(first, s, e);
+}
+
+static int write_own_spec(const struct job *task, const struct job_spec *s, const json_t *change,
+                          struct err *e)
+{
+    if (job_change_has(change, "array") || job_change_has(change, "dependency"))
+        return err_set(e, -EINVAL,
+                       "--array and --dependency apply only to the whole array %" PRIu64,
+                       task->array_id);
+    if (job_change_has(change, "argv"))
+        corrections_note_own_command(task, s);
+    return store_set_task_spec(task->daemon->store, task->id, s, e);
+}
+
+static int write_all(const struct waiting *l, const struct job_spec *s, const json_t *change,
+                     struct err *e)
+{
+    struct job *first = l->jobs[0];
+    int r = is_started_task(first) ? write_own_spec(first, s, change, e)
+                                   : write_shared_spec(first, s, change, e);
     for (size_t i = 0; r == 0 && i < l->count; i++)
         r = job_change(l->jobs[i], s, job_change_has(change, "limit_us"), e);
     return r;
@@ -117,24 +172,21 @@ static void add_note(char **note, const char *more)
     *note = before && more ? text_fmt("%s. %s", before, more) : text_dup(more ? more : before);
 }
 
-static int change_waiting(struct daemon *d, const struct api_caller *who, uint64_t id,
+static int change_waiting(struct daemon *d, const struct api_caller *who, const struct waiting *l,
                           json_t *change, char **ret_note, struct err *e)
 {
     AUTO(job_spec) struct job_spec old = {};
     AUTO(job_spec) struct job_spec changed = {};
-    struct waiting l = {};
-    const struct job *first = jobs_find(d, id);
-    if (first && (first->request.benchmark || first->tenant))
+    const struct job *pending = l->jobs[0];
+    uint64_t id = pending->array_id && !pending->has_run ? pending->array_id : pending->id;
+    if (pending->request.benchmark || pending->tenant)
         return err_set(e, -EINVAL, "job %" PRIu64 " belongs to a benchmark and cannot be changed",
                        id);
-    int r = read_spec(d, id, &old, e);
+    int r = read_spec(pending, &old, e);
     if (d->config.sharing.shim == CONFIG_SHIM_REQUIRE)
         old.request.no_shim = false; /* from before that setting; it must not prevent changes */
     if (r < 0)
         return r;
-    find_waiting(d, id, &l);
-    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the caller found a pending job */
-    const struct job *pending = l.jobs[0];
     old.max_failures = pending->max_failures; /* the last task may have missed a change */
     ask_as_before(&old, pending);
     if (pending->soft_time)
@@ -145,22 +197,19 @@ static int change_waiting(struct daemon *d, const struct api_caller *who, uint64
     old.limit_us = pending->limit_us;
     if (r == 0 && !commit_begin_write(d))
         r = commit_write_error(d, e);
-    if (r < 0) {
-        free(l.jobs);
+    if (r < 0)
         return r;
-    }
-    for (size_t i = 0; i < l.count; i++) /* so that limits count it as a new job */
-        job_dequeue(l.jobs[i]);
+    for (size_t i = 0; i < l->count; i++) /* so that limits count it as a new job */
+        job_dequeue(l->jobs[i]);
     r = check(d, pending, who, &changed, e);
     if (r == 0)
-        r = write_all(d, &l, &changed, change, e);
+        r = write_all(l, &changed, change, e);
     if (r == 0)
-        r = next_job_after_change(l.jobs, l.count, who, change, &old, &changed, e);
-    if (r >= 0 && job_record_change(l.jobs, l.count, who->uid, change, e) < 0)
+        r = next_job_after_change(l->jobs, l->count, who, change, &old, &changed, e);
+    if (r >= 0 && job_record_change(l->jobs, l->count, who->uid, change, e) < 0)
         r = e->code;
-    for (size_t i = 0; i < l.count; i++)
-        job_enqueue(l.jobs[i]);
-    free(l.jobs);
+    for (size_t i = 0; i < l->count; i++)
+        job_enqueue(l->jobs[i]);
     if (r < 0)
         return r;
     auto_free char *dropped = job_change_dropped_note(&old.request, &changed.request, change);
@@ -182,14 +231,13 @@ static int put_first(struct daemon *d, const struct api_caller *who, uint64_t id
                      const json_t *change, struct err *e)
 {
     struct job *j = jobs_find(d, id);
-    struct waiting l = {};
+    AUTO(waiting) struct waiting l = {};
     if (!job_change_has_only(change, "next") || !json_is_true(json_object_get(change, "next")))
         return err_set(e, -EINVAL, "next must be true, and cannot be combined with other changes");
     if (!one_task)
         find_waiting(d, id, &l);
-    auto_free struct job **jobs = l.jobs;
     if (l.count)
-        return next_job_request(jobs, l.count, who, e);
+        return next_job_request(l.jobs, l.count, who, e);
     if (j && j->state == JOB_PENDING)
         return next_job_request(&j, 1, who, e);
     return err_set(e, j && !job_state_ended(j->state) ? -EBUSY : -EALREADY,
@@ -251,13 +299,24 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
 
 /* ---- dispatch ---- */
 
+static bool has_task_between_runs(struct daemon *d, uint64_t id)
+{
+    const struct eligibility *w = eligibility_of(d, id);
+    for (size_t i = 0; w && i < w->array.count; i++) {
+        const struct job *j = jobs_find(d, eligibility_task_id(w, i));
+        if (j && j->state == JOB_PENDING)
+            return true;
+    }
+    return false;
+}
+
 /* Returns 1 if the response is sent later. */
 static int change(struct daemon *d, const struct api_caller *who, uint64_t id, json_t *change,
                   struct deferred_reply *o)
 {
     struct err *e = &o->err;
     struct job *j = jobs_find(d, id);
-    struct waiting l = {};
+    AUTO(waiting) struct waiting l = {};
     bool one_task = json_is_true(json_object_get(change, "task_only"));
     (void)json_object_del(change, "task_only"); /* it may be absent */
     if (j && replica_refuse_request(j, "changed", e) < 0)
@@ -269,16 +328,23 @@ static int change(struct daemon *d, const struct api_caller *who, uint64_t id, j
         return put_first(d, who, id, one_task, change, e);
     if (j && job_awaits_memory(j) && !job_unplace(j)) /* it is changed like a pending job */
         return commit_write_error(d, e);
-    if (j && j->array_id && (j->array_id != id || one_task) && j->state == JOB_PENDING)
+    bool is_named = j && (j->array_id != id || one_task);
+    if (is_named && j->state == JOB_PENDING && j->array_id && !j->has_run)
         return err_set(e, -EINVAL,
                        "job %s is a task of an array; divvy change %s%" PRIu64
                        " changes all of its waiting tasks",
                        job_label(&j->facts).text, id_prefix(""), j->array_id);
-    if (!one_task)
+    if (is_named && j->state == JOB_PENDING)
+        add_waiting(&l, j);
+    else if (!one_task)
         find_waiting(d, id, &l); /* works even if an array's first task has ended */
-    free(l.jobs);
     if (l.count)
-        return change_waiting(d, who, id, change, &o->note, e);
+        return change_waiting(d, who, &l, change, &o->note, e);
+    if (!one_task && has_task_between_runs(d, id))
+        return err_set(e, -EBUSY,
+                       "all tasks of array %" PRIu64 " have started; to change one that is between "
+                       "two runs, name it: divvy change %s%" PRIu64 "_INDEX OPTIONS",
+                       id, id_prefix(""), id);
     if (!j || job_state_ended(j->state))
         return err_set(e, -EALREADY,
                        "job %s has ended; to submit it again: divvy submit --again %s%s",
@@ -326,13 +392,12 @@ struct batch_change {
 static int change_line(uint64_t id, void *arg, struct err *e)
 {
     struct batch_change *b = arg;
-    struct waiting l = {};
+    AUTO(waiting) struct waiting l = {};
     auto_free char *note = NULL;
     find_waiting(b->daemon, id, &l);
-    free(l.jobs);
     if (!l.count)
         return 0;
-    int r = change_waiting(b->daemon, b->call->who, id, b->call->body, &note, e);
+    int r = change_waiting(b->daemon, b->call->who, &l, b->call->body, &note, e);
     if (r < 0)
         return err_wrap(e, r, "job %" PRIu64, id);
     if (!b->has_changed) {

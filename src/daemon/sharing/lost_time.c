@@ -90,7 +90,7 @@ static void begin_counting(struct job *j)
     a->share_time.stated_us = job_stated_us(&j->facts);
     a->share_time.most_us = job_reserved_us(&j->facts);
     a->share_time.lost_us = j->extended_us;
-    if (store_job_spec(j->daemon->store, j->id, &spec, NULL) == 0 && spec.warning.signal)
+    if (store_run_spec(j->daemon->store, j->id, &spec, NULL) == 0 && spec.warning.signal)
         a->signal_before_us = spec.warning.before_us;
 }
 

@@ -70,7 +70,7 @@ static bool send_signal(const struct job *j, size_t index)
     struct err e = ERR_INIT;
     struct job_signal signal;
     auto_close int dir = -1;
-    if (store_job_spec(j->daemon->store, j->id, &spec, NULL) < 0 || !spec.recall_signal)
+    if (store_run_spec(j->daemon->store, j->id, &spec, NULL) < 0 || !spec.recall_signal)
         return true;
     int r = job_signal_parse(spec.recall_signal, &signal, &e);
     if (r == 0 && !strchr(spec.recall_signal, ':'))

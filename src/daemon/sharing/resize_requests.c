@@ -241,7 +241,7 @@ static char *note_of(const struct job *j, const struct resize *z)
             "divvyd keeps trying");
     if (!job_change_has(z->change, "gpu_mem_max_bytes"))
         return job_change_dropped_note(&z->old, &j->request, z->change);
-    if (store_job_spec(j->daemon->store, j->id, &spec, NULL) < 0)
+    if (store_run_spec(j->daemon->store, j->id, &spec, NULL) < 0)
         return NULL;
     spec.request = j->request;
     return recall_terms(j->daemon, &spec);

@@ -216,7 +216,7 @@ static int prepare_first_launch(struct job *j, struct err *e)
         remove_directory(d, left);
     int r = shim_find_libraries(d, e);
     if (r == 0)
-        r = store_job_spec(d->store, j->id, &spec, e);
+        r = store_run_spec(d->store, j->id, &spec, e);
     return r < 0 ? r : create_for_job(j, &d->shim->libraries, spec.container.image, e);
 }
 

@@ -83,14 +83,6 @@ int store_attempt_started(struct store *s, uint64_t id, uint32_t attempt, struct
     return query_write_one(&q, e, "such attempt");
 }
 
-int store_job_has_started(struct store *s, uint64_t id, struct err *e)
-{
-    AUTO(query) struct query q = {};
-    query_open(&q, s, "SELECT 1 FROM attempts WHERE job_id = ? AND started_wall_us > 0 LIMIT 1");
-    query_bind_u64(&q, id);
-    return query_next(&q, e);
-}
-
 int store_set_samples(struct store *s, uint64_t id, uint32_t attempt,
                       const struct attempt_samples *samples, struct err *e)
 {

@@ -51,17 +51,12 @@ static void read_choices(const char *facts, struct job_spec *spec)
     spec->qos_choice = attrs.qos_choice;
 }
 
-/* A change reaches only the pending tasks of an array, so the last task's facts stand for it. */
-int store_job_spec(struct store *s, uint64_t id, struct job_spec *ret, struct err *e)
+/* `sql` selects the spec, the environment and the facts of the job ?1. */
+static int select_spec(struct store *s, const char *sql, uint64_t id, struct job_spec *ret,
+                       struct err *e)
 {
     AUTO(query) struct query q = {};
-    query_open(&q, s,
-               "SELECT s.spec, v.content, coalesce("
-               " (SELECT facts FROM jobs WHERE array_id = s.job_id"
-               "  ORDER BY array_index DESC LIMIT 1),"
-               " (SELECT facts FROM jobs WHERE id = s.job_id)) FROM specs s"
-               " LEFT JOIN environments v ON v.id = s.environment"
-               " WHERE s.job_id = (SELECT coalesce(array_id, id) FROM jobs WHERE id = ?)");
+    query_open(&q, s, sql);
     query_bind_u64(&q, id);
     int r = query_next(&q, e);
     if (r == 0)
@@ -79,6 +74,27 @@ int store_job_spec(struct store *s, uint64_t id, struct job_spec *ret, struct er
     read_choices(query_text(&q), &spec);
     *ret = spec;
     return 0;
+}
+
+/* A change reaches only the waiting tasks of an array, so the last task's facts stand for it. */
+#define SHARED_SPEC                                                                                \
+    "SELECT s.spec, v.content, coalesce("                                                          \
+    " (SELECT facts FROM jobs WHERE array_id = s.job_id ORDER BY array_index DESC LIMIT 1),"       \
+    " (SELECT facts FROM jobs WHERE id = s.job_id)) FROM specs s"                                  \
+    " LEFT JOIN environments v ON v.id = s.environment"                                            \
+    " WHERE s.job_id = (SELECT coalesce(array_id, id) FROM jobs WHERE id = ?1)"
+
+int store_job_spec(struct store *s, uint64_t id, struct job_spec *ret, struct err *e)
+{
+    return select_spec(s, SHARED_SPEC, id, ret, e);
+}
+
+int store_run_spec(struct store *s, uint64_t id, struct job_spec *ret, struct err *e)
+{
+    return select_spec(s,
+                       "SELECT spec, environment, facts FROM task_specs JOIN jobs ON id = job_id"
+                       " WHERE job_id = ?1 UNION ALL " SHARED_SPEC " LIMIT 1",
+                       id, ret, e);
 }
 
 static gid_t *split_groups(const char *text, size_t *ret_count)

@@ -124,8 +124,6 @@ typedef int (*store_attempt_fn)(const struct attempt_row *row, void *arg);
 /* `at` is the start time that the supervisor recorded. */
 [[nodiscard]] int store_attempt_started(struct store *s, uint64_t id, uint32_t attempt,
                                         struct now at, struct err *e);
-/* Returns 1 if any attempt of the job has started, otherwise 0. */
-[[nodiscard]] int store_job_has_started(struct store *s, uint64_t id, struct err *e);
 [[nodiscard]] int store_set_samples(struct store *s, uint64_t id, uint32_t attempt,
                                     const struct attempt_samples *samples, struct err *e);
 [[nodiscard]] int store_set_fault(struct store *s, uint64_t id, uint32_t attempt,
@@ -160,6 +158,8 @@ struct job_query {
 
 /* Reads the full spec, with the environment; release it with job_spec_done. -ENOENT. */
 [[nodiscard]] int store_job_spec(struct store *s, uint64_t id, struct job_spec *ret, struct err *e);
+/* The same, but the spec with which the job runs, which can be a task's own (task_specs.h). */
+[[nodiscard]] int store_run_spec(struct store *s, uint64_t id, struct job_spec *ret, struct err *e);
 /* The submitter's supplementary groups; the caller frees. -ENOENT. */
 [[nodiscard]] int store_job_groups(struct store *s, uint64_t id, gid_t **ret, size_t *ret_count,
                                    struct err *e);

@@ -112,6 +112,11 @@ static int publish(int dir, const char *name, json_t *take_json, int *ret_fd, st
     return 0;
 }
 
+int jobdir_replace_json(int dir, const char *name, json_t *take_json, struct err *e)
+{
+    return publish(dir, name, take_json, NULL, e);
+}
+
 static bool file_exists_at(int dir, const char *name)
 {
     return faccessat(dir, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;

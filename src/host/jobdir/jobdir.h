@@ -158,6 +158,7 @@ struct jobdir_started {
     uint32_t output_number; /* with claim_output: the number in the name of the new file, or 0 */
     uint32_t error_number;  /* the same with claim_error */
     struct output_start output_start;
+    bool takes_pause; /* the supervisor obeys the file `pause`; the previous release's does not */
 };
 
 void jobdir_started_done(struct jobdir_started *s);

@@ -212,6 +212,7 @@ static const struct json_row spec_rows[] = {
     { "output_number", SPEC(job.output_number), JSON_OMITTED }, /* see kept_output.h */
     { "error_number", SPEC(job.error_number), JSON_OMITTED },
     { "may_wait", SPEC(may_wait), JSON_OMITTED },
+    { "has_run", SPEC(job.has_run), JSON_OMITTED },
     { "reruns_at_limit", SPEC(reruns_at_limit), JSON_OMITTED },
     { "earlier_run_us", SPEC(job.earlier_run_us), JSON_OMITTED }, /* for messages */
     { "submit_wall_us", SPEC(job.submit_wall_us), JSON_OMITTED, JSON_TIME },

@@ -67,6 +67,7 @@ static const struct json_row started_rows[] = {
     { "error_start_bytes", STARTED(output_start.error_bytes), JSON_OMITTED },
     { "output_number", STARTED(output_number), JSON_OMITTED },
     { "error_number", STARTED(error_number), JSON_OMITTED },
+    { "takes_pause", STARTED(takes_pause), JSON_OMITTED },
     { NULL },
 };
 

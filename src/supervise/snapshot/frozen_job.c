@@ -211,6 +211,11 @@ int frozen_job_start(struct attempt *a, struct err *e)
                        "the service's frozen copy is damaged or missing: %.110s; apply the service "
                        "again to make a new one",
                        answer->error);
+    if (answer->result != -EAGAIN && s->job.has_run)
+        return err_set(e, -EBADMSG,
+                       "its frozen copy is damaged or missing: %.150s; restore it, or resubmit "
+                       "the job with --again and --freeze",
+                       answer->error);
     if (answer->result != -EAGAIN)
         return err_set(e, -EBADMSG,
                        "the job's frozen copy is damaged or missing: %.110s; resubmit the job with "

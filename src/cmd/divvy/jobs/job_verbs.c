@@ -10,19 +10,10 @@
 #include "client/command/job_selection.h"
 #include "client/command/own_jobs.h"
 #include "client/command/sweep_targets.h"
-#include "client/render/job_status_message.h"
-
-#define STEPS_MAX 2
-#define START_WAIT_US (30 * CLOCK_SECOND)
-
-struct step {
-    const char *request; /* the last part of the route /v1/jobs/ID/... */
-    int signal;          /* for "signal": it goes to all processes; 0: the user names it */
-};
 
 struct job_verb {
     const char *name, *doc;
-    struct step steps[STEPS_MAX]; /* of two, each applies only to the jobs that suit it */
+    const char *on_cluster; /* the request for Slurm's waiting jobs, if that is another; or NULL */
     bool (*suits)(const struct job_view *v); /* for a range or a filter */
     const char *kind;                        /* of those jobs, for messages */
     const char *past;                        /* for the confirmation; NULL with takes_signal */
@@ -34,6 +25,11 @@ struct job_verb {
 static bool is_running(const struct job_view *v)
 {
     return v->state == JOB_RUNNING;
+}
+
+static bool is_waiting(const struct job_view *v)
+{
+    return job_awaits_first_run(&v->facts);
 }
 
 /* Only divvyd knows whether a pending job could not start. */
@@ -50,7 +46,7 @@ static bool may_be_paused(const struct job_view *v)
 
 static bool is_held_or_paused(const struct job_view *v)
 {
-    return v->hold || job_is_shown_paused(v);
+    return v->hold || v->paused;
 }
 
 static bool is_held_by_restore(const struct job_view *v)
@@ -89,8 +85,7 @@ struct verb_call {
     struct job_ids done;
     json_t *done_names; /* the set of the items in `done` */
     json_t *errors;     /* the set of the messages that were printed */
-    bool has_suspended;
-    int status; /* of the first failure */
+    int status;         /* of the first failure */
 };
 
 static void verb_call_done(struct verb_call *call)
@@ -143,51 +138,43 @@ static void parse_options(struct session *s, int argc, char **argv, struct verb_
 
 static void fail(struct verb_call *call, const struct err *e)
 {
-    if (json_object_get(call->errors, e->text)) /* Both steps fail for another user's job. */
+    if (json_object_get(call->errors, e->text))
         return;
     json_put_bool(call->errors, e->text, true);
     int status = subcommand_fail(call->session, e);
     call->status = call->status == STATUS_OK ? status : call->status;
 }
 
-static bool is_step(const struct step *step, const char *request)
+static bool is_verb(const struct verb_call *call, const char *name)
 {
-    return text_same(step->request, request);
+    return text_same(call->verb->name, name);
+}
+
+static bool keeps_from_starting(const struct verb_call *call)
+{
+    return is_verb(call, "hold") || is_verb(call, "pause");
 }
 
 bool job_verb_would_change(const char *name, const struct job_view *v)
 {
-    const struct job_verb *verb = find_verb(name);
-    bool is_done = !verb->steps[1].request && is_step(verb->steps, v->hold ? "hold" : "release");
-    return verb->suits(v) && !is_done;
+    return find_verb(name)->suits(v) && !text_same(name, v->hold ? "hold" : "release");
 }
 
-static int signal_of(const struct verb_call *call, const struct step *step)
-{
-    return step->signal ? step->signal : call->signal.signal;
-}
-
-static bool has_two_steps(const struct verb_call *call)
-{
-    return call->verb->steps[1].request != NULL;
-}
-
-/* The running jobs of a held sweep are held too, as those of an array. */
 static bool skips_unsuitable(const struct verb_call *call, const struct job_id_arg *id)
 {
-    if (has_two_steps(call))
-        return true;
-    return call->chosen.jobs.sweep ? !is_step(call->verb->steps, "hold") : id->was_found;
+    return call->verb->on_cluster || call->chosen.jobs.sweep || id->was_found;
 }
 
-static int post(const struct verb_call *call, const struct step *step, const struct job_id_arg *id,
-                json_t **ret, struct err *e)
+static int post(const struct verb_call *call, const struct job_id_arg *id, json_t **ret,
+                struct err *e)
 {
-    const struct job_signal to_all = { step->signal, SIGNAL_TARGET_ALL, JOB_SIGNAL_NO_STEP };
-    auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/%s", id->id, step->request);
+    const struct job_verb *verb = call->verb;
+    const char *request =
+        call->session->cluster && verb->on_cluster ? verb->on_cluster : verb->name;
+    auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/%s", id->id, request);
     auto_json json_t *body = json_object();
-    if (is_step(step, "signal"))
-        job_signal_put(body, step->signal ? &to_all : &call->signal);
+    if (verb->takes_signal)
+        job_signal_put(body, &call->signal);
     job_ids_put_tasks(body, id);
     if (skips_unsuitable(call, id))
         json_put_bool(body, "skip_unsuitable", true);
@@ -216,15 +203,16 @@ static void record(struct verb_call *call, const struct job_id_arg *id)
     json_put_bool(call->done_names, name, true);
 }
 
-/* Returns true if the request has affected a job. */
-static bool read_answer(struct verb_call *call, const struct job_id_arg *id, const json_t *answer)
+static void read_answer(struct verb_call *call, const struct job_id_arg *id, const json_t *answer)
 {
     struct err e = ERR_INIT;
     const json_t *jobs = json_object_get(answer, "jobs");
     bool has_affected = !jobs || json_array_size(jobs);
-    bool expects_started = call->chosen.jobs.sweep && call->chosen.jobs.count > 1;
-    if (json_get_text(answer, "note") && !expects_started)
-        subcommand_note("%s", json_get_text(answer, "note"));
+    const char *note = json_get_text(answer, "note");
+    if (note && !json_object_get(call->errors, note)) {
+        json_put_bool(call->errors, note, true);
+        subcommand_note("%s", note);
+    }
     if (job_ids_read_refusal(json_object_get(answer, "refused"), &e) < 0)
         fail(call, &e);
     for (size_t i = 0; id->batch_id && i < json_array_size(jobs); i++)
@@ -232,31 +220,16 @@ static bool read_answer(struct verb_call *call, const struct job_id_arg *id, con
                &(struct job_id_arg){ .id = (uint64_t)json_integer_value(json_array_get(jobs, i)) });
     if (has_affected && !id->batch_id)
         record(call, id);
-    return has_affected;
 }
 
-/*
- * A job that was starting would escape both the hold and the signal. On a Slurm cluster, which takes
- * no signal from Divvy, a running job would.
- */
-static int prepare_suspension(const struct verb_call *call, struct err *e)
+/* A Slurm cluster takes no signal from Divvy, so a job that has started would escape a pause. */
+static int check_cluster_pause(const struct verb_call *call, struct err *e)
 {
-    bool is_cluster = call->session->cluster;
-    struct job_filter f = { .states = 1u << JOB_STARTING | (is_cluster ? 1u << JOB_RUNNING : 0) };
+    struct job_filter f = { .states = 1u << JOB_STARTING | 1u << JOB_RUNNING };
     AUTO(job_walk) struct job_walk walk = { call->client, f, e };
-    for (const struct job_view *v; (v = job_walk_next(&walk));) {
-        AUTO(job_view) struct job_view now = {};
-        if (!job_ids_include(&call->chosen.jobs, v))
-            continue;
-        if (is_cluster)
+    for (const struct job_view *v; (v = job_walk_next(&walk));)
+        if (job_ids_include(&call->chosen.jobs, v))
             return cluster_check_subcommand("signal", e);
-        int r = client_wait(call->client, v->id, CLIENT_UNTIL_STARTED, START_WAIT_US, &now, e);
-        if (r < 0)
-            return r;
-        if (now.state == JOB_STARTING)
-            return err_set(e, -EBUSY, "job %s is still starting; pause it again once it runs",
-                           job_label(&v->facts).text);
-    }
     return walk.error;
 }
 
@@ -264,7 +237,7 @@ static int prepare_suspension(const struct verb_call *call, struct err *e)
  * Returns the response for each job, or null where the request has failed. A hold begins with the
  * last job, because holding an earlier one ends its reservation, and a later one could then start.
  */
-static json_t *post_all(struct verb_call *call, const struct step *step)
+static json_t *post_all(struct verb_call *call)
 {
     const struct job_ids *jobs = &call->chosen.jobs;
     json_t *answers = json_array();
@@ -272,10 +245,10 @@ static json_t *post_all(struct verb_call *call, const struct step *step)
     for (size_t i = 0; i < jobs->count; i++)
         json_add(answers, json_null());
     for (size_t i = 0; i < jobs->count && r != -EHOSTDOWN; i++) {
-        size_t at = is_step(step, "hold") ? jobs->count - 1 - i : i;
+        size_t at = keeps_from_starting(call) ? jobs->count - 1 - i : i;
         struct err e = ERR_INIT;
         json_t *answer = NULL;
-        r = post(call, step, &jobs->items[at], &answer, &e);
+        r = post(call, &jobs->items[at], &answer, &e);
         if (r < 0 && !is_harmless(call, &jobs->items[at], r))
             fail(call, &e);
         if (r >= 0) /* the position exists */
@@ -284,22 +257,19 @@ static json_t *post_all(struct verb_call *call, const struct step *step)
     return answers;
 }
 
-static void run_step(struct verb_call *call, const struct step *step)
+static void send_requests(struct verb_call *call)
 {
     const struct job_ids *jobs = &call->chosen.jobs;
     struct err e = ERR_INIT;
-    if (step->signal == SIGSTOP && jobs->count && prepare_suspension(call, &e) < 0)
-        fail(call, &e);
-    if (step->signal && call->session->cluster)
-        return;
-    if (is_step(step, "requeue") && own_jobs_enclosing_id()) /* It may stop its own job. */
+    bool pauses_on_cluster = call->session->cluster && is_verb(call, "pause") && jobs->count;
+    if (is_verb(call, "requeue") && own_jobs_enclosing_id()) /* It may stop its own job. */
         (void)signal(SIGTERM, SIG_IGN);                      /* cannot fail */
-    auto_json json_t *answers = post_all(call, step);
-    for (size_t i = 0; i < jobs->count; i++) {
-        const json_t *answer = json_array_get(answers, i);
-        if (!json_is_null(answer) && read_answer(call, &jobs->items[i], answer))
-            call->has_suspended |= signal_of(call, step) == SIGSTOP;
-    }
+    auto_json json_t *answers = post_all(call);
+    for (size_t i = 0; i < jobs->count; i++)
+        if (!json_is_null(json_array_get(answers, i)))
+            read_answer(call, &jobs->items[i], json_array_get(answers, i));
+    if (pauses_on_cluster && check_cluster_pause(call, &e) < 0)
+        fail(call, &e);
 }
 
 /*
@@ -315,13 +285,13 @@ static void hold_batches_at_once(const struct verb_call *call)
         if (client_job(call->client, named->items[i].id, &v, NULL) < 0 || !v.batch_id)
             continue;
         const struct job_id_arg batch = { .id = v.id, .batch_id = v.batch_id };
-        (void)post(call, call->verb->steps, &batch, &answer, NULL); /* see above */
+        (void)post(call, &batch, &answer, NULL); /* see above */
     }
 }
 
 /* ---- results ---- */
 
-/* Neither step refuses a job that does not suit it. */
+/* Their requests skip a job that does not suit them. */
 static void check_typed_ids(struct verb_call *call)
 {
     const struct job_ids *jobs = &call->chosen.jobs;
@@ -360,11 +330,11 @@ static void confirm(const struct verb_call *call)
 {
     auto_free char *sent = call->signal_name ? text_fmt("sent %s to", call->signal_name) : NULL;
     const char *action = sent ? sent : call->verb->past, *remark = "";
-    if (job_selection_has_filter(&call->chosen) && is_step(call->verb->steps, "hold"))
+    if (job_selection_has_filter(&call->chosen) && keeps_from_starting(call))
         remark = "; jobs that you submit later still start";
     if (call->signal.signal == SIGCONT)
         action = "resumed";
-    if (call->has_suspended) {
+    if (call->signal.signal == SIGSTOP) {
         action = "paused";
         remark = "; a paused job keeps its GPU, and its time counts";
     }
@@ -388,17 +358,16 @@ static void act(struct verb_call *call)
     struct job_selection *chosen = &call->chosen;
     const struct job_scope scope = { chosen->of_all_users ? is_held_by_restore : verb->suits,
                                      .takes_hooks = chosen->of_all_users,
-                                     .ignores_running = verb->suits == job_view_is_waiting };
+                                     .ignores_running = verb->suits == is_waiting };
     uint64_t first = chosen->jobs.count ? chosen->jobs.items[0].id : 0;
     bool has_filter = job_selection_has_filter(chosen);
     call->status = job_selection_find(s, call->client, &scope, chosen);
-    if (chosen->jobs.sweep && !s->cluster && is_step(verb->steps, "hold"))
+    if (chosen->jobs.sweep && !s->cluster && keeps_from_starting(call))
         hold_batches_at_once(call);
     if (call->status == STATUS_OK)
         call->status = job_ids_expand_sweeps(s, call->client, SWEEP_UNFINISHED, &chosen->jobs);
-    for (size_t i = 0; i < STEPS_MAX && verb->steps[i].request; i++)
-        run_step(call, &verb->steps[i]);
-    if (call->status == STATUS_OK && has_two_steps(call) && !chosen->jobs.sweep)
+    send_requests(call);
+    if (call->status == STATUS_OK && verb->on_cluster && !chosen->jobs.sweep)
         check_typed_ids(call);
     if (call->status == STATUS_OK && !call->done.count)
         report_nothing(call, first);

@@ -240,7 +240,7 @@ static void add_job(const struct builder *b, const struct job_view *v)
     d.row.waiting = v->state == JOB_PENDING;
     d.row.has_started = !d.row.waiting && v->state != JOB_PREPARING;
     d.row.held = v->hold != JOB_HOLD_NONE;
-    d.paused = job_is_shown_paused(v);
+    d.paused = v->paused;
     d.row.mine = v->uid == b->state->uid;
     d.row.replica = v->service[0];
     d.row.start_wall_us = d.row.waiting ? v->expected_start_wall_us : v->start_wall_us;

@@ -38,7 +38,7 @@ bool start_retry_expired(int64_t first_us, int64_t now_us)
 
 bool start_retry_applies(const struct job_attrs *job, int64_t now_us)
 {
-    if (job->attached || job->fails_fast)
+    if (job->attached || (job->fails_fast && !job->has_run))
         return false; /* somebody is watching, and can act */
     if (job_is_replica(job) || job->tenant || job->gpu_test)
         return false; /* its service, benchmark or test decides */

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/parse/known_programs.h"
+#include "core/job/job_params.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
@@ -115,7 +116,7 @@ const char *job_rerun_notice(const struct job *j)
 
 static bool has_run_before(const struct job *j)
 {
-    if (j->attempts > 1 && store_count_runs(j->daemon->store, j->id).count)
+    if (j->has_run)
         return true;
     return j->copy_of && store_original_has_run(j->daemon->store, &j->facts);
 }
@@ -126,18 +127,23 @@ static void note_earlier_run(const struct job *j)
                                        .kind = JOB_NOTE_DETAIL });
 }
 
-static void repeat_lowered_limit(const struct job *j)
+static void repeat_note(const struct job *j, const char *topic)
 {
     auto_json json_t *earlier = store_job_notes(j->daemon->store, j->id, j->attempts - 1);
-    int at = job_notes_find(earlier, NOTE_LOWERED_LIMIT);
-    if (at >= 0)
-        job_add_note(j, job_notes_at(earlier, (size_t)at));
+    int at = job_notes_find(earlier, topic);
+    auto_json json_t *notes = at < 0 ? NULL : load(j);
+    if (at < 0 || job_notes_find(notes, topic) >= 0)
+        return;
+    json_add(notes, json_incref(json_array_get(earlier, (size_t)at)));
+    save(j, notes);
 }
 
 void job_add_launch_notes(const struct job *j, const struct jobdir_spec *spec)
 {
     if (job_lacks_time(&j->facts))
-        repeat_lowered_limit(j);
+        repeat_note(j, NOTE_LOWERED_LIMIT);
+    if (j->array_id && j->has_run)
+        repeat_note(j, JOB_PARAMS_EARLIER_COMMAND);
     note_hook_in_empty_path(j, spec);
     if (j->request.no_shim && j->attempt->place.count && j->attempt->place.items[0].shim)
         advise(j, "--no-shim is ignored, because this server now requires the CUDA shim");

@@ -42,7 +42,8 @@ static char *missing_command(struct store *s, const struct job_attrs *job, uint3
 {
     AUTO(query) struct query q = {};
     query_open(&q, s,
-               "SELECT spec FROM attempts a CROSS JOIN specs s"
+               "SELECT coalesce(t.spec, s.spec) FROM attempts a CROSS JOIN specs s"
+               " LEFT JOIN task_specs t ON t.job_id = a.job_id"
                " WHERE a.job_id = ? AND attempt = ? AND command IS NULL AND s.job_id = ?");
     query_bind_u64(&q, job->id);
     query_bind_int(&q, attempt);

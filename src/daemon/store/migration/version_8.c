@@ -1,5 +1,6 @@
 /*
- * Migration 8. An attempt stores the stop that divvyd has asked for (core/job/stop.h).
+ * Migration 8. An attempt stores the stop that divvyd has asked for (core/job/stop.h), and its pause. A
+ * job stores that it has run, and for how long. A task that has started can have a spec of its own.
  *
  * For a job that is being stopped during the upgrade, only the last clause of its reason shows the rule.
  */
@@ -19,7 +20,23 @@
     " WHEN 'mps_fault' THEN 'mps_fault' WHEN 'mps_failed' THEN 'mps_fault' ELSE '' END"
 #define FOR_JOB "coalesce(CAST(" CAUSE("job") " AS INTEGER), 0)"
 
+/* An attempt after which the job was requeued has no outcome. */
+#define EARLIER_RUNS                                                                               \
+    " FROM attempts WHERE job_id = id AND started_wall_us > 0 AND attempts.ended_wall_us > 0"      \
+    " AND outcome IS NULL"
+
 const char migration_8[] =
+    "CREATE TABLE task_specs ("
+    " job_id INTEGER PRIMARY KEY REFERENCES jobs (id) ON DELETE CASCADE,"
+    TEXT("spec") "," /* as in `specs` */
+    " environment BLOB CHECK (typeof(environment) IN ('blob', 'null')));" /* as in `environments` */
+
+    "UPDATE jobs SET facts = json_set(iif(facts = '', '{}', facts), '$.has_run', json('true'),"
+    " '$.past_run_us', (SELECT sum(max(attempts.ended_wall_us - started_wall_us, 0))" EARLIER_RUNS "))"
+    " WHERE id BETWEEN ?1 AND ?2 AND (attempt > 1 OR state IN ('pending', 'cancelled'))"
+    " AND (facts = '' OR json_valid(facts)) AND EXISTS (SELECT 1" EARLIER_RUNS ");"
+
+    "ALTER TABLE attempts ADD COLUMN" TEXT("pause") " DEFAULT '';" /* JSON; '': none yet */
     "ALTER TABLE attempts ADD COLUMN" TEXT("stop_rule") " DEFAULT '';" /* '': none */
     "ALTER TABLE attempts ADD COLUMN" INTEGER("stop_for_job") " DEFAULT 0;"
     "ALTER TABLE attempts ADD COLUMN" INTEGER("stop_for_host") " DEFAULT 0;"

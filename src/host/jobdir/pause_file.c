@@ -1,0 +1,39 @@
+#include "host/jobdir/pause_file.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "host/jobdir/spec_json.h"
+
+#define FILE_BYTES_MAX 16384
+
+#define REQUEST(member) JSON_AT(struct jobdir_pause, member)
+static const struct json_row request_rows[] = {
+    { "serial", REQUEST(serial), JSON_REQUIRED },
+    { "suspended", REQUEST(suspended) },
+    { NULL },
+};
+
+static bool read_rows(int dir, const char *name, const struct json_row *rows, void *object)
+{
+    auto_free char *data = NULL;
+    auto_json json_t *j = NULL;
+    size_t len = 0;
+    return file_read(dir, name, FILE_BYTES_MAX, &data, &len, NULL) >= 0 &&
+           json_parse(data, len, name, &j, NULL) >= 0 &&
+           json_table_read(rows, j, name, FIELDS_LENIENT, object, NULL) >= 0;
+}
+
+int jobdir_write_pause(int dir, const struct jobdir_pause *p, struct err *e)
+{
+    return jobdir_replace_json(dir, "pause", jobdir_versioned_json(request_rows, p), e);
+}
+
+struct jobdir_pause jobdir_read_pause(int dir)
+{
+    struct jobdir_pause p = {};
+    if (read_rows(dir, "pause", request_rows, &p))
+        return p;
+    return (struct jobdir_pause){ .suspended = faccessat(dir, "paused", F_OK, 0) == 0 };
+}
