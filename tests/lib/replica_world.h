@@ -150,11 +150,22 @@ static inline void world_hand_over(struct world *w, uint32_t number)
             world_place(w, j);
 }
 
+/* No place is kept for a replica that moves, so the pending jobs start in their order. */
+static inline void world_place_in_order(struct world *w)
+{
+    for (uint64_t id = 1; id <= w->last_id; id++) {
+        struct world_job *j = world_find(w, id);
+        if (j && j->seen.job == REPLICA_JOB_PENDING)
+            world_place(w, j);
+    }
+}
+
 /* Performs all steps that are due. Returns when the controller wants to be called again. */
 static inline int64_t world_decide(struct world *w)
 {
     int64_t wake_us = 0;
     uint32_t freed = 0;
+    bool moved = false;
     for (size_t i = 0; i < w->state.count; i++) {
         struct replica *r = &w->state.replicas[i];
         bool yields = r->seen.yields;
@@ -171,9 +182,12 @@ static inline int64_t world_decide(struct world *w)
             w->check(w, &step);
         if (step.kind == STEP_FORGET || step.kind == STEP_BACK_OFF)
             freed |= 1U << step.replica->number;
+        moved = moved || (step.kind == STEP_FORGET && step.cause == CAUSE_MOVE);
         world_perform(w, &step);
         (void)controller_apply(&w->state, &step, w->now_us);
     }
+    if (moved)
+        world_place_in_order(w);
     for (uint32_t number = 1; freed >> number; number++)
         if (freed >> number & 1U)
             world_hand_over(w, number);

@@ -61,6 +61,16 @@ static void check_update(const struct world *w, const struct replica *r)
     EXPECT(!world_count(w, REPLICA_LOADING));
 }
 
+/* While an update is held, the number of a replica that has worked keeps that version. */
+static void check_move(const struct world *w, const struct service_step *step)
+{
+    const struct replica *r = step->replica, *blocker = controller_update_blocker(&w->state);
+    if (!w->state.trial || !blocker || !blocker->held || r->held || r->version == w->state.version)
+        return;
+    const struct replica *partner = replica_partner(&w->state, r);
+    EXPECT(step->returns || (partner && partner->version != w->state.version));
+}
+
 static void check_sleep(const struct world *w)
 {
     const struct controller_state *s = &w->state;
@@ -78,6 +88,8 @@ static void check_step(struct world *w, const struct service_step *step)
         check_stop(w, r);
     if (step->kind == STEP_DRAIN && step->cause == CAUSE_UPDATE)
         check_update(w, r);
+    if (step->kind == STEP_DRAIN && step->cause == CAUSE_MOVE)
+        check_move(w, step);
     if (step->kind == STEP_FAIL && r->seen.job == REPLICA_JOB_RUNNING && replica_has_loaded(r))
         EXPECT(r->seen.activity != GPU_ACTIVITY_BUSY ||
                (step->cause == CAUSE_FAILING && !r->seen.open));

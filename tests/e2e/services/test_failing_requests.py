@@ -32,10 +32,10 @@ def is_in_transition(replica):
 class Site:
     """The service `chat` on an A100, with a clock that the test moves."""
 
-    def __init__(self, box, **keys):
+    def __init__(self, box, machine="a100-80gb:1", **keys):
         self.clock, self.port, self.divvy = Clock(box), free_port(), box.divvy
         self.clock.include_endpoints(box)
-        box.machine.up("a100-80gb:1")
+        box.machine.up(machine)
         self.divvy.configure(f"mode_hold: 0s\ndriver_timeout: 1d\ngpus: {{default: {{pool: queue}}}}\n{GUIDE_QOS}")
         self.keys = {"slice": "1g.10gb", "replicas": 2, "listen": self.port, "probe": PROBE, **keys}
         self.chat = Services(self.divvy.start()).apply(**self.keys)
@@ -189,6 +189,36 @@ def test_an_update_whose_requests_fail_stops_although_the_probe_passes(box, repl
     assert set(survivors) <= {replica["job"] for replica in site.chat.wait_ready(replicas)}
     assert [site.ask() for _ in range(6)] == [200] * 6
     assert site.divvy.show(waiting)["state"] == "pending"
+
+
+@pytest.mark.parametrize(
+    "replicas, profile, kept", [(1, "1g.10gb", 1), (3, "2g.20gb", 2)], ids=["the only replica", "no spare slice"]
+)
+def test_a_held_update_stays_held_through_maintenance(box, replicas, profile, kept):
+    site = Site(box, replicas=replicas, slice=profile, probe=PASSING_PROBE)
+    with site.client("/"):
+        site.update("--set", "broken")
+        site.wait_stalled()
+    site.divvy.run("maintenance", "begin", "--wait", "1m")
+    site.restart_divvyd()
+    site.divvy.run("maintenance", "end")
+    site.chat.wait(lambda view: len(site.ready_jobs(1)) == kept and site.ready_jobs(2), "both versions are back")
+    site.pass_time(120)
+    assert len(site.ready_jobs(1)) == kept and site.chat.view()["update_stalled"]
+    assert 200 in [site.ask() for _ in range(6)]
+
+
+def test_a_held_replica_leaves_its_gpu_to_the_old_one_whose_gpu_has_failed(box):
+    site = Site(box, "a100-80gb:3", replicas=2, slice="7g.80gb", probe=PASSING_PROBE)
+    with site.client("/"):
+        site.update("--set", "broken")
+        site.wait_stalled()
+    for replica in site.old:
+        box.machine.sim("fault", f"gpu{replica['placement'][0]['gpu']}", "xid:79")
+    failed = {replica["job"] for replica in site.old}
+    site.chat.wait(lambda view: set(site.ready_jobs(1)) - failed, "the old version is back")
+    assert site.chat.view()["update_stalled"]
+    until(lambda: [site.ask() for _ in range(6)] == [200] * 6, "every request succeeds")
 
 
 def test_a_stopped_update_outlasts_restarts_of_its_replica_and_continues_once_that_works(box):

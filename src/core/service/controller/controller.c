@@ -7,6 +7,8 @@
 
 static bool decide_any(struct decision *d)
 {
+    if (decide_return(d))
+        return true;
     EACH_REPLICA (r, d->state)
         if (decide_lifecycle(d, r))
             return true;
@@ -47,11 +49,29 @@ static void back_off(struct replica *r, int64_t now_us)
     bool excused = r->seen.blameless && r->excused < EXCUSED_MAX;
     r->excused = excused ? r->excused + 1 : r->seen.blameless ? r->excused : 0;
     r->failures += !excused;
+    r->returning = r->returning && (excused || r->failures < 2);
     r->retry_us = now_us + (excused ? 0 : backoff_us(r));
     r->job_id = 0;
     r->failed = false;
     r->seen = (struct replica_observation){ .job = REPLICA_JOB_ENDED };
     enter(r, REPLICA_BACKOFF, now_us);
+}
+
+/* A replica that moves is the same one to an update, so its new record inherits the hold. */
+static void take_over(struct controller_state *s, struct replica *r)
+{
+    r->returning = true;
+    EACH_REPLICA (old, s) {
+        bool is_relocated = replica_is_leaving(old) && old->returning;
+        if (old == r || old->number != r->number || !(is_relocated || replica_is_active(old)))
+            continue;
+        if (old->version == r->version)
+            r->held = old->held;
+        if (is_relocated)
+            old->returning = false;
+        else
+            old->successor = !r->successor;
+    }
 }
 
 static struct replica *start(struct controller_state *s, const struct service_step *step,
@@ -62,8 +82,11 @@ static struct replica *start(struct controller_state *s, const struct service_st
         ARRAY_ROOM(s->replicas, s->alloc, s->count + 1);
         r = &s->replicas[s->count++];
         *r = (struct replica){ .number = step->number,
+                               .version = step->version,
                                .successor = step->successor,
                                .replacement = step->successor };
+        if (step->cause == CAUSE_MOVE)
+            take_over(s, r);
     }
     r->held = r->held && r->version == step->version;
     r->version = step->version;
@@ -102,7 +125,7 @@ static void become_ready(struct controller_state *s, struct replica *r, int64_t 
     if (r->state == REPLICA_LOADING) {
         r->ready_us = now_us;
         r->load_us = now_us > r->since_us ? now_us - r->since_us : 1; /* 0: never loaded */
-        r->replacement = false;
+        r->replacement = r->returning = false;
         if (s->sleep == SLEEP_AWAKE)
             s->sleep_since_us = now_us;
     }
@@ -121,7 +144,7 @@ static void leave(struct controller_state *s, struct replica *r)
     bool others = false;
     if (partner)
         partner->successor = false;
-    r->successor = r->failed = false;
+    r->successor = r->failed = r->returning = false;
     EACH_REPLICA (o, s)
         others = others || (o != r && replica_is_active(o));
     if (!others && r->cause != CAUSE_UPDATE && r->cause != CAUSE_MOVE && r->number)
@@ -186,15 +209,18 @@ static struct replica *apply_to(struct controller_state *s, struct replica *r,
         break;
     case STEP_DRAIN:
         leave(s, r);
+        r->returning = step->returns;
         r->seen.drain_seen = false;
         enter(r, REPLICA_DRAINING, now_us);
         break;
     case STEP_STOP:
         leave(s, r);
+        r->returning = step->returns;
         stop(r, now_us);
         break;
     case STEP_FAIL:
         r->failed = true;
+        r->returning = r->returning || replica_has_loaded(r);
         stop(r, now_us);
         break;
     case STEP_BACK_OFF:
@@ -239,6 +265,14 @@ static bool any_has_loaded(const struct controller_state *s)
     return controller_state_count(s, REPLICA_READY) || controller_state_count(s, REPLICA_UNREADY);
 }
 
+/* The owner may be replacing a version for which there is no room any more. */
+static void begin_version(struct controller_state *s)
+{
+    s->version = ++s->last_version;
+    EACH_REPLICA (r, s)
+        r->returning = false;
+}
+
 bool controller_update(struct controller_state *s, bool replaces, bool gap)
 {
     bool becomes_previous = !s->trial;
@@ -246,7 +280,7 @@ bool controller_update(struct controller_state *s, bool replaces, bool gap)
         s->previous_version = s->version;
     s->gap = gap || (s->gap && !replaces);
     if (replaces) {
-        s->version = ++s->last_version;
+        begin_version(s);
         s->trial = s->trial || any_has_loaded(s);
         s->unjudged = false;
     }
@@ -269,7 +303,7 @@ void controller_undo(struct controller_state *s, bool gap)
 void controller_restart(struct controller_state *s, bool gap)
 {
     s->unjudged = !controller_is_judging(s);
-    s->version = ++s->last_version;
+    begin_version(s);
     s->gap = gap;
 }
 

@@ -19,6 +19,7 @@
  *     or that fails more requests than the old ones. The new one starts first. Only if the queue
  *     has no room for it does the old one make room, unless that would not help. The only ready
  *     replica does so only with `gap`. A draining replica delays only a successor without room.
+ *   - While a version is on trial, a replica that loses its GPU starts again with its own version.
  *   - Clients' failed requests alone restart no replica. Failed checks or probes restart none that
  *     is working on its GPU, and slow readiness checks never take more than half of the replicas
  *     out of service.
@@ -91,6 +92,7 @@ struct service_step {
     enum service_step_kind kind;
     struct replica *replica;  /* points into the state; NULL for a step of the whole service */
     enum replica_cause cause; /* STEP_WAKE: CAUSE_YIELD if it has failed to yield */
+    bool returns;             /* STEP_DRAIN, STEP_STOP: the next step starts it again elsewhere */
     /* STEP_START */
     uint32_t number, version;
     bool successor;

@@ -41,6 +41,13 @@ bool decide_verdict(struct decision *d);
 const struct replica *update_awaited_replica(struct decision *d);
 /* rollout.c: how many replicas there are, of which version, and where. */
 bool decide_rollout(struct decision *d);
+/* rollout.c: the second half of a relocation, before which nothing else is decided. */
+bool decide_return(struct decision *d);
+/* True if it keeps its part in a trial while it starts again. */
+static inline bool replica_returns(const struct controller_state *s, const struct replica *r)
+{
+    return s->trial && r->returning;
+}
 /* sleep.c */
 bool decide_sleep(struct decision *d);
 /* True if nothing but its requests keeps the service awake. */

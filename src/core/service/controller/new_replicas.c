@@ -49,7 +49,7 @@ struct request_outcomes controller_old_outcomes(const struct controller_state *s
 static bool has_standard(const struct controller_state *s)
 {
     EACH_REPLICA (r, s)
-        if (is_old(s, r) && r->state == REPLICA_READY)
+        if (is_old(s, r) && (r->state == REPLICA_READY || replica_returns(s, r)))
             return !s->unjudged;
     return false;
 }

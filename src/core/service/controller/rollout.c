@@ -16,6 +16,10 @@
  * new_replicas.c, and again while one is held. Meanwhile other replicas restart with the previous
  * spec, and the service does not sleep. A further update replaces the spec on trial, so `undo`
  * returns to the one that worked.
+ *
+ * A trial outlasts the loss of a GPU. A replica that can have no successor of its own version is
+ * *relocated*: it leaves, and a new record takes its part at once. If an old one then finds no room,
+ * a held one is relocated too, which puts it behind that one in the queue.
  */
 #include "core/service/controller/internal.h"
 
@@ -34,7 +38,7 @@ static uint32_t version_for(const struct controller_state *s, uint32_t number)
             continue;
         if (r->number == number)
             return s->version;
-        tried_elsewhere = tried_elsewhere || !is_parked(r);
+        tried_elsewhere = tried_elsewhere || !is_parked(r) || r->held || r->returning;
     }
     return s->trial && tried_elsewhere ? s->previous_version : s->version;
 }
@@ -42,7 +46,7 @@ static uint32_t version_for(const struct controller_state *s, uint32_t number)
 static bool is_outdated(const struct controller_state *s, const struct replica *r)
 {
     uint32_t version = version_for(s, r->number);
-    return version == s->version && r->version != version;
+    return version == s->version && r->version != version && !replica_returns(s, r);
 }
 
 static bool start(struct decision *d, uint32_t number, struct replica *again,
@@ -53,7 +57,7 @@ static bool start(struct decision *d, uint32_t number, struct replica *again,
     d->step.number = number;
     d->step.version = number == REPLICA_ENDPOINT ? s->endpoint_version : version_for(s, number);
     if (again && !again->successor && again->version != s->version && s->trial &&
-        replica_partner(s, again))
+        (again->returning || replica_partner(s, again)))
         d->step.version = s->previous_version; /* its successor is the one on trial */
     d->step.successor = again ? again->successor : cause != CAUSE_SCALE;
     return true;
@@ -63,6 +67,46 @@ static bool retire(struct decision *d, struct replica *r, enum replica_cause cau
 {
     bool drains = replica_has_loaded(r) && r->number != REPLICA_ENDPOINT;
     return decide(d, drains ? STEP_DRAIN : r->job_id ? STEP_STOP : STEP_FORGET, r, cause);
+}
+
+/* ---- relocating ---- */
+
+/* A held replica that a correction has left behind is not wanted back. */
+static bool may_relocate(const struct controller_state *s, const struct replica *r)
+{
+    const struct replica *partner = replica_partner(s, r);
+    bool is_new = r->version == s->version;
+    if (!s->trial || !r->job_id || (r->held && !is_new))
+        return false;
+    return !partner || (partner->version == s->version) != is_new;
+}
+
+static bool relocate(struct decision *d, struct replica *r)
+{
+    (void)retire(d, r, CAUSE_MOVE); /* always true */
+    d->step.returns = true;
+    return true;
+}
+
+/* For a replica that cannot wait for a successor. */
+static bool leave_gpu(struct decision *d, struct replica *r)
+{
+    return may_relocate(d->state, r) ? relocate(d, r) : retire(d, r, CAUSE_MOVE);
+}
+
+bool decide_return(struct decision *d)
+{
+    const struct controller_state *s = d->state;
+    EACH_REPLICA (r, s) {
+        if (!replica_is_leaving(r) || !r->returning)
+            continue;
+        bool is_new = r->version == s->version;
+        (void)start(d, r->number, NULL, CAUSE_MOVE); /* always true */
+        d->step.version = is_new ? s->version : s->previous_version;
+        d->step.successor = is_new && replica_partner(s, r);
+        return true;
+    }
+    return false;
 }
 
 /* ---- scaling ---- */
@@ -165,12 +209,20 @@ bool controller_awaits_drain(const struct controller_state *s, const struct repl
     return false;
 }
 
+static bool awaits_old_replica(const struct controller_state *s)
+{
+    EACH_REPLICA (r, s)
+        if (replica_is_active(r) && r->version != s->version && replica_returns(s, r))
+            return true;
+    return false;
+}
+
 static bool may_make_room(const struct controller_state *s, const struct replica *old,
                           const struct replica *successor)
 {
     if (successor->version != s->version || old->version == s->version || successor->failures)
         return false;
-    if (old->seen.irreplaceable || is_changing(s, successor))
+    if (old->seen.irreplaceable || is_changing(s, successor) || awaits_old_replica(s))
         return false;
     if (controller_awaits_drain(s, old) && !old->held)
         return false;
@@ -189,11 +241,15 @@ static bool new_version_is_failing(const struct controller_state *s)
     return false;
 }
 
-/* Unless either has to leave its GPU. */
+static bool must_leave(const struct replica *r)
+{
+    return r->seen.move >= MOVE_SOON;
+}
+
 static bool keeps_old_version(struct decision *d, const struct replica *old,
                               const struct replica *successor)
 {
-    if (old->version == successor->version || old->seen.move == MOVE_SOON || successor->seen.move)
+    if (old->version == successor->version || must_leave(old) || must_leave(successor))
         return false;
     bool both_serve = old->state == REPLICA_READY && successor->state == REPLICA_READY;
     return !old->held &&
@@ -206,6 +262,10 @@ static bool decide_pair(struct decision *d, struct replica *old, struct replica 
     enum replica_cause cause = old->seen.move ? CAUSE_MOVE : CAUSE_UPDATE;
     if (successor->version != version_for(s, old->number))
         return retire(d, successor, CAUSE_UPDATE);
+    if (must_leave(old) && may_relocate(s, old))
+        return relocate(d, old);
+    if (must_leave(successor) && may_relocate(s, successor))
+        return relocate(d, successor);
     if (keeps_old_version(d, old, successor))
         return false;
     if (successor->state == REPLICA_READY)
@@ -213,7 +273,7 @@ static bool decide_pair(struct decision *d, struct replica *old, struct replica 
     if (successor->seen.move || (!old->seen.move && old->version == successor->version))
         return retire(d, successor, CAUSE_MOVE);
     if (!replica_has_loaded(old))
-        return !successor->failures && retire(d, old, cause);
+        return !successor->failures && !replica_returns(s, old) && retire(d, old, cause);
     if (old->seen.move == MOVE_SOON && (successor->failures || has_no_room(d, successor)))
         return retire(d, old, cause);
     return may_make_room(s, old, successor) && has_no_room(d, successor) && retire(d, old, cause);
@@ -224,12 +284,26 @@ static bool decide_incumbent(struct decision *d, struct replica *r)
     struct replica *successor = replica_partner(d->state, r);
     bool loaded = replica_has_loaded(r);
     if (r->seen.move == MOVE_NOW || (r->seen.move && r->state == REPLICA_LOADING))
-        return retire(d, r, CAUSE_MOVE);
+        return leave_gpu(d, r);
     if (successor)
         return decide_pair(d, r, successor);
     if (!loaded && is_outdated(d->state, r))
         return retire(d, r, CAUSE_UPDATE);
     return loaded && r->seen.move && start(d, r->number, NULL, CAUSE_MOVE);
+}
+
+/* Only one that was queued before `old` does so, so it loads once in vain at most. */
+static bool decide_held_makes_room(struct decision *d, const struct replica *old)
+{
+    const struct controller_state *s = d->state;
+    if (old->version == s->version || !replica_returns(s, old) || !replica_is_active(old))
+        return false;
+    EACH_REPLICA (r, s) {
+        bool is_ahead = r->held && replica_is_active(r) && !r->failed && r->serial < old->serial;
+        if (is_ahead && may_relocate(s, r) && has_no_room(d, old))
+            return relocate(d, r);
+    }
+    return false;
 }
 
 static bool awaits_update(const struct controller_state *s, const struct replica *r)
@@ -288,6 +362,9 @@ bool decide_rollout(struct decision *d)
         return true;
     EACH_REPLICA (r, d->state)
         if (replica_is_active(r) && !r->successor && decide_incumbent(d, r))
+            return true;
+    EACH_REPLICA (r, d->state)
+        if (decide_held_makes_room(d, r))
             return true;
     EACH_REPLICA (r, d->state)
         if (r->state == REPLICA_BACKOFF && decision_due(d, r->retry_us) &&

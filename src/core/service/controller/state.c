@@ -112,6 +112,7 @@ static const struct json_row replica_rows[] = {
     { "replacement", REPLICA(replacement) },
     { "failed", REPLICA(failed) },
     { "held", REPLICA(held) },
+    { "returning", REPLICA(returning) },
     { "failures", REPLICA(failures) },
     { "excused", REPLICA(excused) },
     { "retry_us", REPLICA(retry_us), JSON_TIME },

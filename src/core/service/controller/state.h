@@ -108,6 +108,11 @@ struct replica {
     bool replacement;         /* it was started as a successor, and has not been ready yet */
     bool failed;              /* STOPPING: it starts again afterwards */
     bool held; /* it last failed more requests than the old version; outlasts its restarts */
+    /*
+     * It has lost its place and is not ready again, nor has it failed twice. If it is leaving, a new
+     * record is about to take its part.
+     */
+    bool returning;
     uint32_t failures; /* in a row */
     uint32_t excused;  /* blameless ends in a row */
     int64_t retry_us;  /* BACKOFF */

@@ -101,6 +101,99 @@ static void a_failing_version_spreads_by_no_other_way(void **state)
     }
 }
 
+enum event { MAINTENANCE, FAULT, REBOOT, BETTER_PLACE, EVENTS };
+
+static void reboot(struct world *w, uint32_t gpus)
+{
+    for (struct world_job *j = w->jobs; j < w->jobs + WORLD_JOBS; j++)
+        if (j->placed && gpus >> j->seen.gpu & 1) {
+            j->seen.job = REPLICA_JOB_ENDED;
+            j->placed = false;
+        }
+    controller_recover(&w->state, true, w->now_us);
+}
+
+/* The event takes these GPUs for five minutes. Clients come only if the update is not held yet. */
+static void lose_gpus(struct world *w, enum event event, uint32_t gpus, bool is_held)
+{
+    static const enum move_urgency urgency[] = { MOVE_SOON, MOVE_NOW, MOVE_SOON, MOVE_IF_ROOM };
+    if (event == REBOOT)
+        reboot(w, gpus);
+    for (int back = 0; back < 2; back++) {
+        for (uint32_t gpu = 0; gpu < w->gpus; gpu++)
+            w->closed[gpu] = gpus >> gpu & 1 && !back ? urgency[event] : MOVE_NONE;
+        if (is_held)
+            world_run(w, 5 * CLOCK_MINUTE);
+        else
+            run_with_clients(w, 5 * CLOCK_MINUTE, SERVES, FAILS);
+        world_reload(w);
+    }
+}
+
+/* Until the first new replica loads, or until the update is held. */
+static struct world world_on_trial(uint32_t slices, uint32_t replicas, bool is_held)
+{
+    struct world w = ready_world(2, slices, replicas);
+    run_with_clients(&w, SETTLE_US, SERVES, SERVES);
+    (void)controller_update(&w.state, true, false);
+    while (!world_count(&w, REPLICA_LOADING))
+        run_with_clients(&w, WORLD_TICK_US, SERVES, FAILS);
+    run_with_clients(&w, is_held ? 5 * CLOCK_MINUTE : 0, SERVES, FAILS);
+    return w;
+}
+
+static void a_trial_keeps_its_versions_whatever_takes_their_gpus(void **state)
+{
+    (void)state;
+    /* Slices on each of two GPUs, replicas, and old replicas that remain. */
+    static const uint32_t rooms[][3] = {
+        { 1, 1, 1 }, { 2, 1, 1 }, { 1, 2, 1 }, { 2, 3, 3 }, { 2, 4, 3 }, { 4, 4, 4 },
+    };
+    for (uint32_t i = 0; i < ARRAY_LEN(rooms) * EVENTS * 6; i++) {
+        const uint32_t *room = rooms[i / 6 / EVENTS];
+        bool is_held = i % 2;
+        AUTO(world) struct world w = world_on_trial(room[0], room[1], is_held);
+        enum event event = (enum event)(i / 6 % EVENTS);
+        /* While every old replica serves, the update may go on without its spare slice. */
+        bool all_serve = event == BETTER_PLACE || room[1] <= room[0];
+        bool may_replace_one = all_serve && !is_held && room[1] > 1;
+        uint32_t remaining = may_replace_one ? room[1] - 1 : room[2];
+        lose_gpus(&w, event, 1 + i / 2 % 3, is_held);
+        const struct replica *blocker = controller_update_blocker(&w.state);
+        if (ready_with_version(&w, 1) < remaining || !blocker || !blocker->held)
+            fail_msg("case %u: %u old replicas serve", i, ready_with_version(&w, 1));
+        run_with_clients(&w, 10 * CLOCK_MINUTE, SERVES, SERVES);
+        assert_int_equal(ready_with_version(&w, 2), room[1]);
+    }
+}
+
+static void a_held_replica_leaves_the_last_gpu_to_the_version_that_works(void **state)
+{
+    (void)state;
+    for (uint32_t replicas = 1; replicas <= 2; replicas++)
+        for (uint32_t gpu = 0; gpu < 2; gpu++) {
+            AUTO(world) struct world w = world_on_trial(1, replicas, true);
+            w.closed[gpu] = MOVE_NOW;
+            world_run(&w, SETTLE_US);
+            uint64_t jobs = w.last_id;
+            world_run(&w, CLOCK_HOUR);
+            assert_int_equal(ready_with_version(&w, 1), 1);
+            assert_int_equal(w.last_id, jobs);
+        }
+}
+
+static void the_old_version_moves_although_the_new_one_fails_to_load(void **state)
+{
+    (void)state;
+    AUTO(world) struct world w = ready_world(2, 2, 1);
+    (void)controller_update(&w.state, true, false);
+    w.bad_version = 2;
+    world_run(&w, SETTLE_US);
+    w.closed[world_job(&w, 1)->seen.gpu] = MOVE_SOON;
+    world_run(&w, SETTLE_US);
+    assert_int_equal(ready_with_version(&w, 1), 1);
+}
+
 static void the_last_old_replica_stays_while_an_earlier_new_one_has_failed(void **state)
 {
     (void)state;
@@ -217,6 +310,9 @@ int main(void)
         cmocka_unit_test(an_update_waits_while_its_new_replica_fails_more_requests),
         cmocka_unit_test(a_hold_outlasts_the_counts_and_an_idle_night),
         cmocka_unit_test(a_failing_version_spreads_by_no_other_way),
+        cmocka_unit_test(a_trial_keeps_its_versions_whatever_takes_their_gpus),
+        cmocka_unit_test(a_held_replica_leaves_the_last_gpu_to_the_version_that_works),
+        cmocka_unit_test(the_old_version_moves_although_the_new_one_fails_to_load),
         cmocka_unit_test(the_last_old_replica_stays_while_an_earlier_new_one_has_failed),
         cmocka_unit_test(requests_that_fail_on_old_replicas_too_stop_no_update),
         cmocka_unit_test(force_continues_only_the_update_that_it_is_given_for),
