@@ -2673,7 +2673,7 @@ components:
                  card_stays_off, card_foreign, card_whole, card_passed, others, more_cards,
                  job_before, card_service, job_has, room_by, no_end, no_limit, shorter,
                  starts, expected, made_room, ahead, kept_for, uses, cancelled, requeued, preempted, retried,
-                 awaits_moves, moving, moved_up, moved_down, move_out_of_memory,
+                 preempted_twice, protected, awaits_moves, moving, moved_up, moved_down, move_out_of_memory,
                  retried_later, exit_code, signal, out_of_memory, over_share, time_limit, not_started, lost,
                  interrupted, card_failed, slice_gone, shim_bypassed, program_fault, crowded_out,
                  card_one_user, auto_too_small,

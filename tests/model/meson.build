@@ -4,6 +4,7 @@ drop_caches_dep = declare_dependency(sources: 'drop_caches.c')
 
 # One line per model test: model_<name>.c and the modules that it links. Each prints its seed.
 model_tests = {
+  'backoff': sched_dep,
   'behind': [sched_dep, messages_dep],
   'borrowing': sharing_dep,
   'fit_together': [sched_dep, messages_dep],

@@ -4,6 +4,7 @@
  * The victims must be the set that a brute-force search over all allowed sets finds. The resources
  * that they free must be reserved for the preempting job, and GPUs with a maintenance window must
  * not be counted on. Some jobs have no GPUs, and half of the servers also count CPUs and memory.
+ * Where some jobs are resumable or interactive, no other set of one tier may lose less.
  *
  *     DIVVY_TEST_SEED=N model_victims    repeats a run
  */
@@ -28,7 +29,10 @@
 
 enum phase { UNBORN = 0, WAITS, RUNS, OVER };
 
+enum loss { RESUMABLE = 0, BATCH, INTERACTIVE };
+
 struct job {
+    enum loss loss;
     enum phase phase;
     int class, account;
     struct request request;
@@ -58,6 +62,8 @@ static const uint32_t tiers[] = { 0, 1, 0, 10 };
 enum { SPARE = 0, CHEAP, KEPT, URGENT };
 
 static bool gpus_are_shared; /* most GPUs are shared, with the shim */
+
+static bool losses_differ;
 
 /* Number of fit queries made by one victim selection. */
 static size_t questions;
@@ -280,7 +286,10 @@ static uint64_t submit(struct world *w, struct dice *d, int class)
         j->mem_bytes = (1 + dice_below(d, 24)) * GIB;
     if (dice_bool(d))
         j->cpu_milli = 500 * (1 + (uint32_t)dice_below(d, 12));
+    j->loss = losses_differ ? (enum loss)dice_below(d, 3) : BATCH;
     struct sched_job job = { .id = w->last,
+                             .resumable = j->loss == RESUMABLE,
+                             .attached = j->loss == INTERACTIVE,
                              .account = accounts[j->account],
                              .qos = w->shares ? NULL : classes[class],
                              .request = j->request,
@@ -486,7 +495,42 @@ static struct {
     size_t choices, of_several, in_vain, most_questions, second_starts;
     size_t kept; /* the job would have fitted, but for a reservation or a pending mode change */
     size_t cardless, for_cardless; /* victims without GPUs; preempting jobs without GPUs */
+    size_t more_for_less;          /* more than the fewest went, because they lose less */
 } seen;
+
+static int count_with_loss(const struct world *w, uint32_t set, enum loss least)
+{
+    int count = 0;
+    for (size_t i = 0; i < candidate_count; i++)
+        count += set >> i & 1 && w->jobs[candidates[i]].loss >= least;
+    return count;
+}
+
+/* With fair-share, the number of such jobs is minimal only if it can be zero. */
+static bool loses_less(const struct world *w, uint32_t set, uint32_t than)
+{
+    int sessions = count_with_loss(w, set, INTERACTIVE), runs = count_with_loss(w, set, BATCH);
+    if (sessions < count_with_loss(w, than, INTERACTIVE))
+        return !w->shares || !runs;
+    return !sessions && runs < count_with_loss(w, than, BATCH) && (!w->shares || !runs);
+}
+
+static void compare_losses(struct world *w, uint64_t id, uint32_t got, uint32_t best)
+{
+    int class = w->jobs[candidates[__builtin_ctz(got)]].class;
+    uint32_t tier = 0;
+    for (size_t i = 0; i < candidate_count; i++) {
+        tier |= (uint32_t)(w->shares || w->jobs[candidates[i]].class == class) << i;
+        if (got >> i & 1 && fits_without(w, id, got & ~(1u << i)))
+            w->wrong = "goes although the others suffice";
+    }
+    if (!allowed(w, id, got) || !fits_without(w, id, got))
+        w->wrong = "gets victims that are forbidden or too few";
+    for (uint32_t set = got & ~tier ? 0 : tier; set; set = (set - 1) & tier)
+        if (loses_less(w, set, got) && allowed(w, id, set) && fits_without(w, id, set))
+            w->wrong = "goes although others would lose less";
+    seen.more_for_less += __builtin_popcount(got) > __builtin_popcount(best);
+}
 
 static void compare(struct world *w, const struct sched_preemption *p, uint32_t best)
 {
@@ -499,6 +543,8 @@ static void compare(struct world *w, const struct sched_preemption *p, uint32_t 
         w->wrong = "somebody goes whom the rules forbid";
     else if (fits_without(w, p->job_id, 0)) /* reserved for others, or awaiting a mode change */
         seen.kept++;
+    else if (losses_differ)
+        compare_losses(w, p->job_id, got, best);
     else if (__builtin_popcount(got) != __builtin_popcount(best))
         w->wrong = "more go than need be";
     else if (got != best)
@@ -624,11 +670,26 @@ static void victims_on_shared_gpus_are_the_fewest(void **state)
     assert_true(seen.choices - choices > 50 && seen.of_several - of_several > 10);
 }
 
+static void those_go_that_lose_least(void **state)
+{
+    (void)state;
+    struct dice d = dice_new(20270110);
+    losses_differ = true;
+    for (int i = 0; i < SERVERS / 2; i++) {
+        const char *bad = play(dice_roll(&d));
+        if (bad)
+            fail_msg("server %d: a job %s", i, bad);
+    }
+    losses_differ = false;
+    assert_true(seen.more_for_less > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(those_go_that_trying_every_set_gives),
         cmocka_unit_test(victims_on_shared_gpus_are_the_fewest),
+        cmocka_unit_test(those_go_that_lose_least),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,6 +20,7 @@
 #include "core/replay/virtual_gpu.h"
 #include "core/sched/extension/time_extension.h"
 #include "core/sched/moves/moves.h"
+#include "core/sched/preemption_backoff.h"
 
 /* In an inventory, boot time 0 means unknown, so the simulated server starts one day after boot. */
 #define BOOT_US CLOCK_DAY
@@ -571,6 +572,7 @@ static void cycle(struct world *w)
     start_jobs(w);
     begin_moves(w);
     while (sched_preempt(w->queue, &w->inv, w->now, &p) > 0) {
+        sched_record_preemption(w->queue, &p, w->now.boot_us);
         for (size_t i = 0; i < p.count; i++)
             preempt(w, (size_t)p.victims[i] - 1);
         sched_preemption_done(&p);

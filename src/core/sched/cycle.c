@@ -17,6 +17,7 @@ static void release_due(struct sched *s, int64_t now_us)
 
 void sched_cycle(struct sched *s, struct now now)
 {
+    backoff_advance(s, now.boot_us);
     release_due(s, now.boot_us);
     preempt_update_levels(s, now.boot_us);
     on_cycle_start(s);
@@ -54,8 +55,8 @@ static bool next_smallest_fit(struct sched *s, const struct inventory *inv, stru
     return false;
 }
 
-int sched_next(struct sched *s, const struct inventory *inv, struct now now,
-               struct sched_decision *ret)
+static int next_start(struct sched *s, const struct inventory *inv, struct now now,
+                      struct sched_decision *ret)
 {
     if (!next_smallest_fit(s, inv, now, ret))
         return whole_gpu_fallback(s, inv, now, ret);
@@ -72,4 +73,16 @@ int sched_next(struct sched *s, const struct inventory *inv, struct now now,
         allocation_grow(s, inv, now, ret);
     pass_leave_room(s, inv, now, ret);
     return 1;
+}
+
+int sched_next(struct sched *s, const struct inventory *inv, struct now now,
+               struct sched_decision *ret)
+{
+    while (next_start(s, inv, now, ret)) {
+        if (!backoff_end_before(s, inv, ret))
+            return 1;
+        sched_decision_done(ret);
+        on_cycle_start(s); /* the jobs that have waited compete for that place */
+    }
+    return 0;
 }

@@ -659,6 +659,8 @@ static void explain_queued(struct sched *s, const struct inventory *inv, const s
         (reserved ? explain_reserved : explain_pending)(s, inv, e, now, x);
     add_estimate(s, inv, e, now, x);
     default_time_explain(s, x);
+    if (x->why != WHY_NEXT && x->why != WHY_NEVER)
+        backoff_explain_protection(s, inv, e, now, &x->reason);
     x->free_gpu = whole_gpu_explain(s, inv, e, now);
 }
 
@@ -680,6 +682,8 @@ void sched_explain(struct sched *s, const struct inventory *inv, uint64_t id, st
         ret->why = WHY_RUNNING;
     else if (e->parked)
         move_claim_explain(s, e, now, ret);
+    else if (e->backs_off)
+        backoff_explain(s, e, now, ret);
     else if (e->state == ENTRY_HELD)
         explain_held(e, now, ret);
     else

@@ -61,6 +61,7 @@
 #include "core/sched/moves/claim.h"
 #include "core/sched/node/headroom.h"
 #include "core/sched/node_resources.h"
+#include "core/sched/preemption_backoff.h"
 #include "core/sched/sched.h"
 #include "core/sched/services/replica_placement.h"
 #include "core/sched/spare/last_gpu.h"
@@ -298,6 +299,7 @@ struct sched {
     struct entry *claim;   /* the preemptor, which starts first; NULL: none */
     int64_t crossing_us;   /* no running job passes a threshold of service before this */
     bool holdings_current; /* the holdings of leaves and QOS are up to date */
+    struct preemption_records preemptions;
     struct moves moves;
     struct node node;
     enum gpu_restriction *bans; /* the GPUs of the untimed reservation, for core/plan */
@@ -486,6 +488,17 @@ void preempt_claim(struct sched *s, const struct inventory *inv, struct entry *e
 bool preempt_would_start(struct sched *s, const struct inventory *inv, const struct entry *e,
                          struct now now);
 
+/* The same as a test only. */
+bool preempt_fits(struct sched *s, const struct inventory *inv, const struct entry *e,
+                  struct now now);
+/* True if `e` may preempt `v` whenever that runs, which fair-share never allows. */
+bool preempt_is_rival(const struct sched *s, const struct entry *e, const struct entry *v);
+/* True if `e` may preempt running job `v` unless that is protected. Requires fairshare_rank. */
+bool preempt_is_allowed(struct sched *s, const struct entry *e, const struct entry *v);
+/* Tests whether it fits without those of these jobs whose protection, if any, ends by that time. */
+bool preempt_suffices_by(struct sched *s, const struct inventory *inv, const struct entry *e,
+                         int64_t by_us, struct now now);
+
 /* The preemption candidates for one pending job, in order of preference. */
 struct choice {
     struct entry **list;
@@ -498,6 +511,17 @@ struct choice {
 enum victims_result preempt_fewest(struct sched *s, const struct inventory *inv,
                                    const struct entry *e, const struct victims_caps *caps,
                                    struct now now, struct choice *c);
+void preempt_mark_all(const struct choice *c, bool leaving);
+/* Reduces `c` to the fewest victims that the rules allow, and marks them. False: none suffice. */
+bool preempt_take_fewest(struct sched *s, const struct inventory *inv, const struct entry *e,
+                         struct now now, struct choice *c);
+/*
+ * Replaces marked victims with candidates of their tier that lose less. True if it has chosen any
+ * again, so that one of another tier may now be redundant.
+ */
+bool preempt_exchange_victims(struct sched *s, const struct inventory *inv, const struct entry *e,
+                              const struct choice *candidates, struct now now,
+                              struct choice *victims);
 
 /* ---- the untimed reservation (untimed_reservation.c) ---- */
 

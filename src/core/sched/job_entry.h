@@ -20,6 +20,9 @@
 
 enum entry_state : uint8_t { ENTRY_PENDING = 0, ENTRY_HELD, ENTRY_RUNNING };
 
+/* What a job loses when it is stopped, in ascending order. */
+enum entry_loss : uint8_t { LOSS_SINCE_CHECKPOINT = 0, LOSS_RUN, LOSS_SESSION };
+
 /* State that only a running job has. */
 struct running_job {
     struct placement place; /* empty: no GPU */
@@ -58,7 +61,7 @@ struct entry {
         uint32_t size; /* pending: number of nodes in this subtree */
         uint32_t slot; /* held: index in the heap of held jobs */
     };
-    uint16_t level; /* thresholds of attained service passed; 0 without LAS */
+    uint8_t level; /* thresholds of attained service passed; 0 without LAS */
     enum entry_state state;
     bool shortest_first : 1; /* its leaf is ordered by time limit */
     bool may_grow : 1;       /* see larger_allocation.h */
@@ -67,7 +70,16 @@ struct entry {
     bool notifies : 1;       /* it runs a notification command, for which no job moves */
     bool parked : 1;         /* held by the scheduler itself; see moves/claim.h */
     bool doubtful : 1;       /* see sched_set_doubtful */
+    bool backs_off : 1;      /* held by the scheduler itself; see preemption_backoff.h */
+    bool has_deadline : 1;
+    enum entry_loss loss : 2;
 };
+
+/* True if it can start in a booking, where it is not preempted and so needs no back-off. */
+static inline bool entry_may_start_booked(const struct entry *e)
+{
+    return e && (e->state == ENTRY_PENDING || e->backs_off);
+}
 
 /* Both return the new root. `e` is in no tree before an insertion or after a removal. */
 struct entry *job_tree_insert(struct entry *root, struct entry *e);

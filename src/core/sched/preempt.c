@@ -32,9 +32,9 @@ static bool uses_las(const struct entry *e)
     return e->group->leaf->account->inside == ACCOUNT_POLICY_LAS;
 }
 
-static uint16_t level_now(const struct sched *s, const struct entry *e, int64_t now_us)
+static uint8_t level_now(const struct sched *s, const struct entry *e, int64_t now_us)
 {
-    uint16_t level = 0;
+    uint8_t level = 0;
     if (!uses_las(e))
         return 0;
     double had = e->attained_gpu_us;
@@ -154,7 +154,7 @@ static bool same_tier(const struct sched_qos *a, const struct sched_qos *b)
     return a->priority == b->priority && a->height == b->height;
 }
 
-static bool may_preempt(const struct sched *s, const struct entry *e, double need_ppm,
+static bool rules_allow(const struct sched *s, const struct entry *e, double need_ppm,
                         const struct entry *v)
 {
     const struct replica *own = e->group->query->replica;
@@ -170,6 +170,21 @@ static bool may_preempt(const struct sched *s, const struct entry *e, double nee
                (e->level != v->level ? e->level < v->level : entry_before(e, v));
     return s->policy.preempt_shares && ranks_before(s, e->group->leaf, v->group->leaf) &&
            evens_out(e, need_ppm, v);
+}
+
+static bool may_preempt(const struct sched *s, const struct entry *e, double need_ppm,
+                        const struct entry *v)
+{
+    return rules_allow(s, e, need_ppm, v) && !backoff_protected_until_us(s, v, e);
+}
+
+bool preempt_is_rival(const struct sched *s, const struct entry *e, const struct entry *v)
+{
+    if (qos_allows(e, v))
+        return true;
+    if (!same_tier(e->group->qos, v->group->qos) || is_protected(v))
+        return false;
+    return s->policy.preempt_las && v->group->leaf == e->group->leaf && e->level < v->level;
 }
 
 /* ---- upper bounds ---- */
@@ -230,12 +245,14 @@ static bool may_preempt_gpuless(const struct sched *s, const struct entry *e)
 
 /* ---- candidates ---- */
 
-/* Victim order: lower tier, more attained service, later start. */
+/* Victim order: lower tier, less to lose, more attained service, later start. */
 static int by_victim_order(const void *x, const void *y)
 {
     const struct entry *a = *(struct entry *const *)x, *b = *(struct entry *const *)y;
     if (a->group->tier != b->group->tier)
         return a->group->tier < b->group->tier ? -1 : 1;
+    if (a->loss != b->loss)
+        return a->loss < b->loss ? -1 : 1;
     if (a->level != b->level)
         return a->level > b->level ? -1 : 1;
     if (!uses_las(a) && a->run->since_us != b->run->since_us)
@@ -342,8 +359,8 @@ bool preempt_place(struct sched *s, const struct inventory *inv, const struct en
     return true;
 }
 
-static bool fits(struct sched *s, const struct inventory *inv, const struct entry *e,
-                 struct now now)
+bool preempt_fits(struct sched *s, const struct inventory *inv, const struct entry *e,
+                  struct now now)
 {
     struct placement place;
     if (!preempt_place(s, inv, e, now, &place))
@@ -356,10 +373,10 @@ static bool fits(struct sched *s, const struct inventory *inv, const struct entr
 static bool needs_no_victim(struct sched *s, const struct inventory *inv, const struct entry *e,
                             struct now now)
 {
-    if (fits(s, inv, e, now))
+    if (preempt_fits(s, inv, e, now))
         return true;
     s->claim = entries_get(&s->entries, e->id);
-    bool fits_with_claim = fits(s, inv, e, now);
+    bool fits_with_claim = preempt_fits(s, inv, e, now);
     s->claim = NULL;
     return fits_with_claim;
 }
@@ -410,7 +427,7 @@ static void caps_done(struct caps *caps)
     free(caps->cap);
 }
 
-static void mark_all(const struct choice *c, bool leaving)
+void preempt_mark_all(const struct choice *c, bool leaving)
 {
     for (size_t i = 0; i < c->count; i++)
         preempt_mark_leaving(c->list[i], leaving);
@@ -420,9 +437,9 @@ static void mark_all(const struct choice *c, bool leaving)
 static bool all_are_enough(struct sched *s, const struct inventory *inv, const struct entry *e,
                            const struct choice *c, struct now now)
 {
-    mark_all(c, true);
-    bool enough = c->count > 0 && fits(s, inv, e, now);
-    mark_all(c, false);
+    preempt_mark_all(c, true);
+    bool enough = c->count > 0 && preempt_fits(s, inv, e, now);
+    preempt_mark_all(c, false);
     return enough;
 }
 
@@ -435,14 +452,14 @@ static void spare(struct sched *s, const struct inventory *inv, const struct ent
     size_t n = 0;
     for (size_t i = c->count; i-- > 0;) {
         preempt_mark_leaving(c->list[i], false);
-        if (!fits(s, inv, e, now))
+        if (!preempt_fits(s, inv, e, now))
             preempt_mark_leaving(c->list[i], true);
     }
     for (size_t i = 0; i < c->count; i++)
         if (c->list[i]->run->leaving)
             c->list[n++] = c->list[i];
     c->count = n;
-    mark_all(c, false);
+    preempt_mark_all(c, false);
 }
 
 static bool choose_in_order(struct sched *s, const struct inventory *inv, const struct entry *e,
@@ -455,7 +472,7 @@ static bool choose_in_order(struct sched *s, const struct inventory *inv, const 
             continue;
         preempt_mark_leaving(v, true);
         c->list[n++] = v;
-        if (fits(s, inv, e, now)) {
+        if (preempt_fits(s, inv, e, now)) {
             c->count = n;
             spare(s, inv, e, c, now);
             return true;
@@ -466,18 +483,37 @@ static bool choose_in_order(struct sched *s, const struct inventory *inv, const 
     return false;
 }
 
-static bool choose_fewest(struct sched *s, const struct inventory *inv, const struct entry *e,
-                          double need_ppm, struct now now, struct choice *c)
+static double need_ppm(const struct entry *e)
+{
+    return (double)e->group->query->need.dominant_ppm;
+}
+
+bool preempt_take_fewest(struct sched *s, const struct inventory *inv, const struct entry *e,
+                         struct now now, struct choice *c)
 {
     struct caps caps;
-    list_caps(s, e, need_ppm, c, &caps);
+    list_caps(s, e, need_ppm(e), c, &caps);
     enum victims_result answer = preempt_fewest(s, inv, e, &caps.all, now, c);
     caps_done(&caps);
-    if (answer == VICTIMS_TOO_COSTLY && choose_in_order(s, inv, e, need_ppm, now, c))
+    if (answer == VICTIMS_TOO_COSTLY && choose_in_order(s, inv, e, need_ppm(e), now, c))
         answer = VICTIMS_FOUND;
     if (answer == VICTIMS_FOUND)
-        mark_all(c, true);
+        preempt_mark_all(c, true);
     return answer == VICTIMS_FOUND;
+}
+
+static bool take_least_loss(struct sched *s, const struct inventory *inv, const struct entry *e,
+                            struct now now, struct choice *c)
+{
+    auto_free struct entry **all = mem_dup(c->list, c->count * sizeof *c->list);
+    const struct choice candidates = { .list = all, .count = c->count };
+    if (!preempt_take_fewest(s, inv, e, now, c))
+        return false;
+    if (preempt_exchange_victims(s, inv, e, &candidates, now, c)) {
+        spare(s, inv, e, c, now);
+        preempt_mark_all(c, true);
+    }
+    return true;
 }
 
 /* On success, `c` holds the victims. */
@@ -487,7 +523,7 @@ static bool choose(struct sched *s, const struct inventory *inv, const struct en
     list_candidates(s, e, need_ppm, c);
     return all_are_enough(s, inv, e, c, now) &&
            !needs_no_victim(s, inv, e, now) && /* otherwise it only needs to wait */
-           choose_fewest(s, inv, e, need_ppm, now, c);
+           take_least_loss(s, inv, e, now, c);
 }
 
 /* ---- entry point ---- */
@@ -511,11 +547,6 @@ static int by_priority(const void *x, const void *y)
     if (a->turn.points < b->turn.points || a->turn.points > b->turn.points)
         return a->turn.points > b->turn.points ? -1 : 1;
     return entry_before(a->entry, b->entry) ? -1 : 1;
-}
-
-static double need_ppm(const struct entry *e)
-{
-    return (double)e->group->query->need.dominant_ppm;
 }
 
 /* A job that exceeds a limit may still preempt the jobs that fill it. */
@@ -577,6 +608,26 @@ bool preempt_would_start(struct sched *s, const struct inventory *inv, const str
         all_are_enough(s, inv, e, &c, now) && (s->claim || !needs_no_victim(s, inv, e, now));
     free(c.list);
     return starts;
+}
+
+bool preempt_is_allowed(struct sched *s, const struct entry *e, const struct entry *v)
+{
+    update_holdings(s);
+    return rules_allow(s, e, need_ppm(e), v);
+}
+
+bool preempt_suffices_by(struct sched *s, const struct inventory *inv, const struct entry *e,
+                         int64_t by_us, struct now now)
+{
+    struct choice c = {};
+    for (struct entry *v = s->runs; v; v = v->right)
+        if (preempt_is_allowed(s, e, v) && backoff_protected_until_us(s, v, e) <= by_us) {
+            ARRAY_ROOM(c.list, c.alloc, c.count + 1);
+            c.list[c.count++] = v;
+        }
+    bool suffice = c.count ? all_are_enough(s, inv, e, &c, now) : preempt_fits(s, inv, e, now);
+    free(c.list);
+    return suffice;
 }
 
 /* It cannot wait for the next cycle, in which a requeued victim may be the first long job. */

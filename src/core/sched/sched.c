@@ -66,6 +66,7 @@ void sched_free(struct sched *s)
         free(q);
     }
     entries_done(&s->entries);
+    preemption_records_done(&s->preemptions);
     heap_done(&s->held);
     map_done(&s->accounts_by_name);
     map_done(&s->queries_by_hash);
@@ -119,7 +120,7 @@ static void held_put(struct sched *s, struct entry *e, int64_t until_us)
 static void held_take(struct sched *s, struct entry *e)
 {
     heap_remove(&s->held, &e->slot);
-    e->parked = false;
+    e->parked = e->backs_off = false;
 }
 
 /* Removes a pending or held job from its container and drops its reservation. */
@@ -144,9 +145,13 @@ static void take_pending(struct sched *s, struct entry *e)
 
 static void enqueue(struct sched *s, struct entry *e)
 {
+    int64_t backoff_us = backoff_until_us(s, e);
     if (sched_move_member(s, e->id)) {
         held_put(s, e, INT64_MAX);
         e->parked = true;
+    } else if (backoff_us) {
+        held_put(s, e, backoff_us);
+        e->backs_off = true;
     } else {
         job_group_overtake(s, e);
         job_group_enqueue(e);
@@ -207,9 +212,9 @@ double sched_attained_service(const struct sched *s, uint64_t id, int64_t now_us
     return e ? attained(e, now_us) : 0;
 }
 
-static uint16_t level_of(const struct sched *s, const struct entry *e)
+static uint8_t level_of(const struct sched *s, const struct entry *e)
 {
-    uint16_t level = 0;
+    uint8_t level = 0;
     if (e->group->leaf->account->inside == ACCOUNT_POLICY_LAS)
         while (level < s->policy.las_count && e->attained_gpu_us >= (double)s->policy.las_us[level])
             level++;
@@ -224,6 +229,13 @@ static void record_demand(struct sched *s, const struct sched_job *job, bool is_
         return;
     last_gpu_record(s, job);
     spare_demand_record(s, job, is_long);
+}
+
+static enum entry_loss loss_of(const struct sched_job *job)
+{
+    if (job->attached)
+        return LOSS_SESSION;
+    return job->resumable ? LOSS_SINCE_CHECKPOINT : LOSS_RUN;
 }
 
 void sched_add(struct sched *s, const struct sched_job *job)
@@ -241,6 +253,8 @@ void sched_add(struct sched *s, const struct sched_job *job)
     e->shortest_first = fairshare_leaf_shortest_first(s, l);
     e->may_grow = allocation_may_grow(s, job);
     e->notifies = job->notify_only;
+    e->has_deadline = job->deadline_wall_us != 0;
+    e->loss = loss_of(job);
     e->level = level_of(s, e);
     record_demand(s, job, e->group->query->long_job);
     if (!job_is_replica(&job->facts))
@@ -280,6 +294,7 @@ static void stop_running(struct sched *s, struct entry *e, int64_t at_us)
     reservation_note_freed(s, e->group->query->long_job ? INT64_MAX : entry_ends_us(e));
     e->attained_gpu_us = attained(e, at_us);
     preempt_ended(s, e);
+    backoff_on_end(s, e, at_us);
     limit_counters_release(e);
     node_job_ended(s, e);
     l->running_ppm -= e->run->share_ppm;
@@ -355,6 +370,7 @@ void sched_start(struct sched *s, uint64_t id, const struct placement *place, ui
     dominant_share_set_rate(s, e, share_ppm);
     l->held_ppm += r->held_ppm;
     preempt_started(s, e);
+    backoff_on_start(s, e);
     l->running++;
     s->running++;
     on_jobs_changed(s);
@@ -479,5 +495,6 @@ int64_t sched_wake_us(const struct sched *s)
         wake = heap_min_key(&s->held);
     wake = MIN_OF(wake, last_gpu_expires_us(s));
     wake = MIN_OF(wake, move_wake_us(s));
+    wake = MIN_OF(wake, backoff_wake_us(s));
     return s->spare.state.rule == SPARE_WANTED ? MIN_OF(wake, s->spare.expires_us) : wake;
 }

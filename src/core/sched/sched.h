@@ -408,11 +408,13 @@ int sched_next(struct sched *s, const struct inventory *inv, struct now now,
  *
  * Victims. The fewest jobs whose removal lets the whole request fit: on GPUs without maintenance
  * during its time limit, and within all limits, counting what the victims free. A GPU may change
- * its MIG mode for it. Candidates are ordered by lower tier, then more thresholds of attained
- * service passed, then latest start (the least work is lost), then latest queue position. Among
- * sets of equal size, the one whose last member comes earliest in that order wins, then by the last
- * but one, and so on. So no job of a higher tier is stopped if as many of lower tiers would
- * suffice.
+ * its MIG mode for it. Candidates are ordered by lower tier, then resumable before other batch jobs
+ * before interactive ones, then more thresholds of attained service passed, then latest start, then
+ * latest queue position. Among sets of equal size, the one whose last member comes earliest in that
+ * order wins, then by the last but one, and so on. So no job of a higher tier is stopped if as many
+ * of lower tiers would suffice. Within a tier, the loss counts before the number: the fewest
+ * interactive jobs go, and then the fewest that cannot resume. A job that has been preempted
+ * repeatedly is spared for a while (preemption_backoff.h).
  *
  * The search is exact for up to 8 candidates per GPU and within the bounds in victim_search.h.
  * Beyond that, candidates are taken in order until the request fits, and then each one that is not
@@ -440,9 +442,9 @@ void sched_mark_leaving(struct sched *s, uint64_t id);
 bool sched_estimate_starts(struct sched *s, const struct inventory *inv, struct now now);
 
 /*
- * Returns the boot time at which a cycle is due even without an event, because a hold expires, a
- * job passes a threshold of attained service or may move up, or the spare GPU may be released.
- * INT64_MAX: never.
+ * Returns the boot time at which a cycle is due even without an event, because a hold or a
+ * protection expires, a job passes a threshold of attained service or may move up, or the spare GPU
+ * may be released. INT64_MAX: never.
  */
 int64_t sched_wake_us(const struct sched *s);
 

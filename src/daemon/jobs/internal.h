@@ -89,6 +89,7 @@ struct jobs {
     struct readmission readmission;
     struct crash_watch crash_watch;
     struct caller_watch callers;
+    uint64_t preemptions_serial; /* of the stored ones; see saved_preemptions.h */
     struct saved_reservations reservations;
 };
 

@@ -14,6 +14,7 @@
 #include "daemon/jobs/dependency_counts.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/readmission.h"
+#include "daemon/jobs/saved_preemptions.h"
 #include "daemon/jobs/saved_reservations.h"
 #include "daemon/jobs/host_crash.h"
 #include "daemon/jobs/start_retries.h"
@@ -266,6 +267,7 @@ int jobs_load(struct daemon *d, struct err *e)
         adapt_to_personal_queue(&policy);
     d->sched = sched_new(&policy);
     policy_load(d->sched, &d->config);
+    saved_preemptions_restore(d);
     uint32_t gpus = 0; /* jobs that have ended meanwhile are charged before the first snapshot */
     int r = store_each_gpu(d->store, count_queue_gpu, &gpus, e);
     sched_expect_gpus(d->sched, gpus);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "core/sched/preemption_backoff.h"
 #include "daemon/jobs/futile_stops.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
@@ -51,6 +52,7 @@ void preempt_for_others(struct daemon *d, struct now now)
     if (sched_preempt(d->sched, gpus_cached_inventory(d), now, &p) <= 0 ||
         futile_stops_withdraw(d, &p))
         return;
+    sched_record_preemption(d->sched, &p, now.boot_us);
     const struct job *waiting = jobs_find(d, p.job_id);
     for (size_t i = 0; waiting && i < p.count; i++) {
         struct job *j = jobs_find(d, p.victims[i]);

@@ -16,6 +16,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/moved.h"
 #include "daemon/jobs/readmission.h"
+#include "daemon/jobs/saved_preemptions.h"
 #include "daemon/jobs/saved_reservations.h"
 #include "daemon/jobs/share_bound.h"
 #include "daemon/maintenance/windows.h"
@@ -149,5 +150,6 @@ void jobs_schedule(struct daemon *d)
     start_jobs(d);
     moves_after_cycle(d);
     saved_reservations_update(d, begun_us);
+    saved_preemptions_update(d);
     duration_histogram_add(&d->cycles, clock_now().boot_us - begun_us);
 }

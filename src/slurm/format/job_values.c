@@ -107,6 +107,7 @@ static const char *waits_for(enum reason_code code)
     case REASON_HELD_OWNER:
         return "JobHeldUser";
     case REASON_BEGINS:
+    case REASON_PREEMPTED_TWICE:
     case REASON_START_FAILED:
         return "BeginTime";
     case REASON_DEPENDENCY:

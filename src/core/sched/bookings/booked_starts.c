@@ -142,8 +142,8 @@ bool booked_start_try(struct sched *s, const struct inventory *inv, const struct
     struct attempt a = { s, inv, now, booking_window_user(b), SIZE_MAX, lengths.overrun_us };
     const struct entry *e = entries_get(&s->entries, job_id);
     const struct time_window *w = find_window(&a);
-    if (!e || e->state != ENTRY_PENDING || !w || b->preparing ||
-        !booking_is_active(b, now.wall_us) || e->group->query->request.kind == REQUEST_NOTHING)
+    if (!entry_may_start_booked(e) || !w || b->preparing || !booking_is_active(b, now.wall_us) ||
+        e->group->query->request.kind == REQUEST_NOTHING)
         return false;
     node_refresh(s, inv);
     untimed_reservation_refresh(s, inv);
@@ -159,7 +159,7 @@ bool sched_place_in_booking(struct sched *s, const struct inventory *inv, const 
                             struct booked_start *ret)
 {
     const struct entry *e = entries_get(&s->entries, job_id);
-    if (!e || e->state != ENTRY_PENDING || !booking_is_active(b, now.wall_us))
+    if (!entry_may_start_booked(e) || !booking_is_active(b, now.wall_us))
         return false;
     node_refresh(s, inv);
     short_job_reserve_refresh(s, inv, false);

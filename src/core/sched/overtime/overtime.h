@@ -12,7 +12,8 @@
  *     if (sched_overtime_for_booking(s, inv, b, waiting_id, 0, now, &p))
  *         …stop p.victims, as after sched_preempt…
  *
- * No victim is redundant, and a newer job is stopped rather than an older one.
+ * No victim is redundant. Resumable jobs are stopped first and interactive ones last, and otherwise a
+ * newer job rather than an older one.
  */
 #ifndef DIVVY_CORE_SCHED_OVERTIME_OVERTIME_H
 #define DIVVY_CORE_SCHED_OVERTIME_OVERTIME_H

@@ -108,12 +108,13 @@ static bool may_be_stopped(const struct search *search, const struct entry *vict
     return yields_to_reservation && !overtime_could_strike_back(victim, search->waiting);
 }
 
-/* The oldest job is spared first, because it would lose the most work. */
-static int oldest_first(const void *x, const void *y)
+/* The job that would lose the most is spared first; of the same kind, that is the oldest. */
+static int greatest_loss_first(const void *x, const void *y)
 {
-    const struct running_job *first = (*(struct entry *const *)x)->run;
-    const struct running_job *second = (*(struct entry *const *)y)->run;
-    return clock_compare(&first->since_us, &second->since_us);
+    const struct entry *first = *(struct entry *const *)x, *second = *(struct entry *const *)y;
+    if (first->loss != second->loss)
+        return first->loss > second->loss ? -1 : 1;
+    return clock_compare(&first->run->since_us, &second->run->since_us);
 }
 
 /* Leaves the victims marked as leaving. There may be none, if the job only needs to wait. */
@@ -124,7 +125,7 @@ static bool choose_victims(const struct search *search, struct sched_preemption 
     for (struct entry *victim = search->s->runs; victim; victim = victim->right)
         if (may_be_stopped(search, victim))
             list[count++] = victim;
-    qsort(list, count, sizeof(struct entry *), oldest_first);
+    qsort(list, count, sizeof(struct entry *), greatest_loss_first);
     for (size_t i = 0; i < count; i++)
         preempt_mark_leaving(list[i], true);
     bool suffice = count && starts_without_victims(search);
@@ -152,8 +153,7 @@ bool sched_overtime_for_booking(struct sched *s, const struct inventory *inv,
 {
     const struct entry *waiting = entries_get(&s->entries, job_id);
     struct search search = { s, inv, now, waiting, .has_window = true, booking, { longest_us } };
-    bool is_pending = waiting && waiting->state == ENTRY_PENDING;
-    if (!is_pending || waiting->doubtful)
+    if (!entry_may_start_booked(waiting) || waiting->doubtful)
         return false;
     if (waiting == s->claim) /* others are leaving for it already */
         return false;

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/file.h"
+#include "base/strv.h"
 #include "lib/gpu_models.h"
 #include "core/replay/stats.h"
 #include "core/replay/virtual_gpu.h"
@@ -87,6 +88,30 @@ static void a_move_costs_its_stop_and_a_reload_and_keeps_the_deadline(void **sta
     assert_int_equal(r.result.jobs[0].end_us, p.max_time_us);
     assert_int_equal(r.result.moves, 1);
     replayed_done(&r);
+}
+
+static void a_stream_of_tests_preempts_a_training_only_twice(void **state)
+{
+    (void)state;
+    static const char text[] = "user,submitted,run,limit,gpus,qos\na,0,9000,9000,1,spot\n"
+                               "b,100,10,60,1,normal\nb,200,10,60,1,normal\n"
+                               "b,400,10,60,1,normal\nb,800,10,60,1,normal\n";
+    AUTO(inventory) struct inventory inv = {};
+    struct qos qos[2];
+    struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT, .qos = qos, .qos_count = 2 };
+    struct replayed r = { 0 };
+    virtual_gpu_add_whole(&inv, 1);
+    qos_init(&qos[0], "normal");
+    qos_init(&qos[1], "spot");
+    strv_add(&qos[0].preempts, "spot");
+    qos[1].preempt = PREEMPT_REQUEUE;
+    replay(&r, text, &inv, &p);
+    assert_true(started_s(&r, 3) == 400);
+    assert_true(started_s(&r, 4) == 410 + 5 * 60 + 30 * 60);
+    assert_int_equal(r.result.preemptions, 3);
+    replayed_done(&r);
+    qos_done(&qos[0]);
+    qos_done(&qos[1]);
 }
 
 static void the_machine_counts_where_the_policy_says_so(void **state)
@@ -402,6 +427,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(strict_order_waits_and_skipping_does_not),
         cmocka_unit_test(a_move_costs_its_stop_and_a_reload_and_keeps_the_deadline),
+        cmocka_unit_test(a_stream_of_tests_preempts_a_training_only_twice),
         cmocka_unit_test(the_machine_counts_where_the_policy_says_so),
         cmocka_unit_test(slices_are_cut_on_real_gpu_models),
         cmocka_unit_test(gpus_of_a_job_are_of_one_kind),

@@ -5,6 +5,7 @@
 #include <cmocka.h>
 
 #include "core/plan/predict_inventory.h"
+#include "core/sched/overtime/overtime.h"
 #include "lib/server.h"
 
 /* GPUs without MIG, or an A100, and a queue in front of them. */
@@ -118,6 +119,29 @@ static void a_listed_qos_that_is_not_preemptible_keeps_its_gpu(void **state)
     assert_int_equal(cycle(&w), 1);
     submit(&w, 2, "b", "urgent", ask_gpus(1));
     assert_false(preempt(&w, &pre));
+    world_done(&w);
+}
+
+static void in_overtime_too_the_job_that_loses_least_is_stopped(void **state)
+{
+    (void)state;
+    struct sched_policy p = SCHED_POLICY_DEFAULT;
+    struct world w;
+    world_init(&w, 3, ACCOUNT_POLICY_FIFO, &p);
+    for (uint64_t id = 1; id <= 3; id++) {
+        struct sched_job job = { .id = id, .account = "a", .request = ask_gpus(1) };
+        job.resumable = id == 1;
+        job.attached = id == 3;
+        put(&w, job);
+        assert_int_equal(cycle(&w), 1);
+        (void)sched_set_overtime(w.queue, id, &(struct sched_overtime){ .for_reservation = true });
+    }
+    submit(&w, 4, "b", NULL, ask_gpus(2));
+    assert_int_equal(cycle(&w), 0);
+    AUTO(sched_preemption) struct sched_preemption pre = {};
+    assert_true(sched_overtime_for_waiting(w.queue, &w.inv, w.now, &pre));
+    assert_int_equal(pre.count, 2);
+    assert_true(pre.victims[0] != 3 && pre.victims[1] != 3);
     world_done(&w);
 }
 
@@ -531,6 +555,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_listed_qos_that_is_not_preemptible_keeps_its_gpu),
+        cmocka_unit_test(in_overtime_too_the_job_that_loses_least_is_stopped),
         cmocka_unit_test(a_class_pushes_out_the_youngest_of_those_it_may),
         cmocka_unit_test(a_job_that_needs_two_models_preempts_on_both),
         cmocka_unit_test(those_go_whose_gpus_are_of_one_kind),
