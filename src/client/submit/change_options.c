@@ -431,7 +431,7 @@ static int change_one(const struct session *s, struct client *c, struct change_c
     bool needless = change_adds_needless_time(&call->options, &v);
     struct job_label label = job_label(&v.facts);
     struct request old = v.request;
-    uint64_t pending_array = id->by_index && v.state == JOB_PENDING ? v.array_id : 0;
+    uint64_t pending_array = id->by_index && is_waiting(&v) ? v.array_id : 0;
     job_view_done(&v);
     if (r < 0)
         return subcommand_fail(s, &e);
