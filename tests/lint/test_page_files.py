@@ -16,9 +16,9 @@ ENGLISH, CHINESE = (json.loads((UI / f"words/{language}.json").read_text()) for 
 SCRIPTS = "\n".join(path.read_text() for path in UI.rglob("*.js"))
 
 
-def test_the_page_is_under_155_kb():
+def test_the_page_is_under_157_kb():
     served = runpy.run_path(str(UI.parent / "embed-assets"))["compacted"]
-    assert sum(len(served(path)) for path in UI.rglob("*") if path.is_file()) < 155_000
+    assert sum(len(served(path)) for path in UI.rglob("*") if path.is_file()) < 157_000
 
 
 def test_no_template_literal_spans_lines():

@@ -305,3 +305,38 @@ def test_a_daemon_that_hangs_is_not_taken_for_a_broken_tunnel(divvy, page):
     finally:
         divvy.daemon.send_signal(signal.SIGCONT)
     until(lambda: page.texts("#notice") == [""], "the notice disappears by itself")
+
+
+def test_a_job_between_two_runs_has_started(divvy, page):
+    job = divvy.submit("--name", "twice", *SLEEP)
+    divvy.wait_state(job, "running")
+    until(lambda: "0s" not in divvy.run("queue").stdout, "it has run for a second")
+    divvy.run("pause", job)
+    divvy.run("requeue", job)
+    divvy.wait_state(job, "pending")
+    page.go(f"#/job/{job}")
+    page.wait_text("main .heading", "Paused")
+    page.wait_text("main .answers", "Run time")
+    page.click("main button", "Hold")
+    until(lambda: divvy.show(job)["hold"], "it is held")
+    page.click("main button", "Cancel job")
+    page.wait_text("dialog", "It has run for")
+    page.click("dialog button", "Yes")
+    assert divvy.wait(job)["state"] == "cancelled"
+
+
+def test_a_sweep_is_paused_once_no_task_runs(divvy, page):
+    sweep = divvy.submit("--array", "0-8%3", "--gpus", 1, *SLEEP)
+    for task in range(3):
+        divvy.wait_state(sweep + task, "running")
+    divvy.run("signal", "STOP", f"{sweep}_0")
+    page.go("#/queue")
+    page.wait_text("main tr", "2 running, 1 paused, 6 waiting")
+    assert "Paused" not in page.js("return document.querySelector('main').innerText")
+    page.go("#/")
+    page.wait_text("main .cell", "Paused")
+    divvy.run("pause", "--sweep", sweep)
+    page.go(f"#/job/{sweep}")
+    page.wait_text("main .heading", "Paused")
+    page.wait_text("main .counts", "6 held")
+    page.wait_text("main", f"divvy resume {sweep} --sweep")

@@ -56,6 +56,7 @@ enum withdrawal sweep_withdrawal_of(const struct job_view *v)
 static void record_run(struct sweep_task *task, const struct job_view *v)
 {
     task->state = job_view_latest_state(v);
+    task->word = v->rerun.id ? job_word_of_state(task->state) : job_word_of(&v->facts, v->paused);
     task->withdrawal = v->rerun.id ? WITHDRAWAL_NONE : sweep_withdrawal_of(v);
     task->batch_id = v->rerun.id ? 0 : v->batch_id;
     task->has_run = !v->rerun.id && v->has_run;

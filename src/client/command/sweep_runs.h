@@ -12,6 +12,7 @@
 #define DIVVY_CLIENT_COMMAND_SWEEP_RUNS_H
 
 #include "client/command/job_ids.h"
+#include "core/job/state_words.h"
 #include "core/job/sweep/withdrawal.h"
 
 struct sweep_task {
@@ -19,6 +20,7 @@ struct sweep_task {
     uint32_t index;       /* in its array; in a batch file, the job ID */
     uint64_t run_id;      /* its latest run: `id`, unless it did not complete and was resubmitted */
     enum job_state state; /* of that run */
+    enum job_word word;   /* likewise */
     uint64_t array_id;    /* of the task as first submitted; 0: none */
     uint32_t array_index; /* of all its runs */
     uint64_t submission;  /* the job or array of its latest run, unless that has completed */

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/location/id_prefix.h"
+#include "core/job/state_words.h"
 #include "core/messages/reason.h"
 #include "core/messages/share_usage.h"
 
@@ -94,15 +95,7 @@ void job_format_end(struct text *t, const struct job_view *v)
 
 const char *job_state_word(const struct job_view *v)
 {
-    if (v->paused && v->state != JOB_ENDING)
-        return "paused";
-    if (v->state != JOB_PENDING)
-        return job_state_name(v->state);
-    if (v->moving)
-        return "moving";
-    if (v->hold)
-        return "held";
-    return v->has_run ? "requeued" : "waiting";
+    return job_word_name(job_word_of(&v->facts, v->paused));
 }
 
 const char *job_run_state(const struct job_view *v)
@@ -153,7 +146,8 @@ void job_format_status(struct text *t, const struct job_view *v)
         return;
     }
     add_id(t, v);
-    text_add(t, v->paused && v->state != JOB_ENDING ? "is paused" : doing[v->state]);
+    text_add(t,
+             job_word_of(&v->facts, v->paused) == JOB_WORD_PAUSED ? "is paused" : doing[v->state]);
     if (v->nodes && !job_state_ended(v->state))
         text_addf(t, " on %s", v->nodes);
     if (v->place.count && !job_state_ended(v->state)) {
@@ -178,9 +172,6 @@ bool job_may_have_forgotten_gpu(const struct job_attrs *job)
 
 int64_t job_limit_end_wall_us(const struct job_view *v)
 {
-    if (v->state == JOB_PENDING || !v->start_wall_us || !v->limit_us)
-        return 0;
-    struct now start = { .wall_us = v->start_wall_us };
-    return reason_timestamp(v->limit_us - v->earlier_run_us,
-                            start); /* the minute that reasons name */
+    return reason_timestamp(job_view_limit_end_wall_us(v),
+                            (struct now){}); /* the minute that reasons name */
 }

@@ -39,10 +39,7 @@ void job_format_no_gpu_hint(struct text *t, uint64_t id);
 /* True if the job requests neither a GPU nor CPUs. Its command cannot show what it needs. */
 bool job_may_have_forgotten_gpu(const struct job_attrs *job);
 
-/*
- * The state as every list and the web page show it: its name, but "waiting" or "held" for a pending
- * job, and "paused". Reads only `state`, `hold` and `json`.
- */
+/* The state as every list and the web page show it (core/job/state_words.h). */
 const char *job_state_word(const struct job_view *v);
 /* The state of a run in the history, for programs: "preempted" or "requeued" if it ended pending. */
 const char *job_run_state(const struct job_view *v);
@@ -51,7 +48,7 @@ const char *job_run_word(const struct job_view *v);
 /* What follows the time limit of a job on a shared GPU. Its text is empty for other jobs. */
 struct reason_clause job_limit_growth(const struct job_view *v);
 
-/* When the time limit of a started job expires; 0 if it waits, or has no limit. */
+/* job_view_limit_end_wall_us, rounded as in reasons. */
 int64_t job_limit_end_wall_us(const struct job_view *v);
 
 #endif

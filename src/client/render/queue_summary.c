@@ -42,15 +42,19 @@ static void count_job(struct queue_summary_row *q, const struct job_view *v)
     uint32_t tasks = v->array_tasks > 1 ? v->array_tasks : 1;
     if (job_state_ended(v->state)) {
         q->ended++;
-    } else if (v->state == JOB_PENDING) {
+    } else if (v->paused) {
+        q->paused++;
+    } else if (v->state == JOB_PENDING && job_awaits_first_run(&v->facts)) {
         q->waiting += tasks;
         if (at && (!q->next_start_wall_us || at < q->next_start_wall_us))
             q->next_start_wall_us = at;
     } else {
         q->running++;
-        q->compute_ppm += charge_compute_ppm(&v->place);
-        q->mem_ppm += charge_mem_ppm(&v->place);
     }
+    if (job_state_ended(v->state))
+        return;
+    q->compute_ppm += charge_compute_ppm(&v->place);
+    q->mem_ppm += charge_mem_ppm(&v->place);
 }
 
 void queue_summary_add(struct queue_summary *q, const struct job_view *v)
@@ -70,11 +74,15 @@ void queue_summary_draw(const struct queue_summary *q, int64_t now_wall_us, cons
                         struct text *ret)
 {
     AUTO(table) struct table t = TABLE_INIT;
-    uint32_t ended = 0;
-    for (size_t i = 0; i < q->count; i++)
+    uint32_t ended = 0, paused = 0;
+    for (size_t i = 0; i < q->count; i++) {
         ended += q->items[i].ended;
+        paused += q->items[i].paused;
+    }
     table_column(&t, q->by_user ? "USER" : "ACCOUNT", TABLE_TRUNCATE);
     table_column(&t, "RUNNING", TABLE_RIGHT);
+    if (paused)
+        table_column(&t, "PAUSED", TABLE_RIGHT);
     table_column(&t, "WAITING", TABLE_RIGHT);
     if (ended)
         table_column(&t, "ENDED", TABLE_RIGHT);
@@ -88,6 +96,8 @@ void queue_summary_draw(const struct queue_summary *q, int64_t now_wall_us, cons
             screen_add_timestamp(&next, one->next_start_wall_us, now_wall_us);
         table_cell(&t, one->key);
         cell(&t, one->running, 0);
+        if (paused)
+            cell(&t, one->paused, 0);
         cell(&t, one->waiting, 0);
         if (ended)
             cell(&t, one->ended, 0);
@@ -107,6 +117,7 @@ json_t *queue_summary_json(const struct queue_summary *q)
         json_t *line = json_object();
         json_put_text(line, "key", one->key);
         json_put_u64(line, "running", one->running);
+        json_put_u64(line, "paused", one->paused);
         json_put_u64(line, "waiting", one->waiting);
         json_put_u64(line, "ended", one->ended);
         json_put_u64(line, "compute_ppm", one->compute_ppm);

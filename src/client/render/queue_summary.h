@@ -9,9 +9,9 @@
 
 struct queue_summary_row {
     char *key;
-    uint32_t running, waiting, ended; /* running: all jobs with an allocation */
-    uint64_t compute_ppm, mem_ppm;    /* currently allocated, in millionths of a GPU */
-    int64_t next_start_wall_us;       /* earliest start estimate; 0: unknown */
+    uint32_t running, paused, waiting, ended; /* running: the other jobs that have started */
+    uint64_t compute_ppm, mem_ppm;            /* currently allocated, in millionths of a GPU */
+    int64_t next_start_wall_us;               /* earliest start estimate; 0: unknown */
 };
 
 struct queue_summary {

@@ -34,13 +34,15 @@ static enum colour state_colour(enum job_state s)
     return COLOUR_BAD;
 }
 
-static int64_t state_since(const struct job_view *v)
+/* The time that a job has run, or has waited, adds up over its runs. */
+static int64_t state_since(const struct job_view *v, int64_t now_wall_us)
 {
     if (job_state_ended(v->state))
         return v->end_wall_us;
+    int64_t run_us = job_view_run_us(v, now_wall_us);
     if (v->start_wall_us && v->state >= JOB_RUNNING)
-        return v->start_wall_us;
-    return v->submit_wall_us;
+        return now_wall_us - run_us;
+    return v->submit_wall_us + run_us;
 }
 
 static const char *memory_kill_text(const struct job_view *v)
@@ -152,11 +154,12 @@ static void add_where_or_why(struct text *t, const struct job_view *v, int64_t n
 
 enum section { SECTION_HOLDS, SECTION_WAITS, SECTION_ENDED, SECTIONS };
 
-static enum section section_of(enum job_state s)
+static enum section section_of(const struct job_view *v)
 {
-    if (job_state_ended(s))
+    if (job_state_ended(v->state))
         return SECTION_ENDED;
-    return s == JOB_PENDING ? SECTION_WAITS : SECTION_HOLDS;
+    return v->state == JOB_PENDING && job_awaits_first_run(&v->facts) ? SECTION_WAITS
+                                                                      : SECTION_HOLDS;
 }
 
 /* Only the amount: "2 GPUs", "3x1g.10gb" or "18G". */
@@ -180,7 +183,7 @@ static void add_brief_request(struct text *t, const struct request *r)
 
 void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t now_wall_us)
 {
-    struct table *t = &q->parts[section_of(v->state)];
+    struct table *t = &q->parts[section_of(v)];
     AUTO(text) struct text asks = TEXT_INIT;
     AUTO(text) struct text since = TEXT_INIT;
     AUTO(text) struct text where = TEXT_INIT;
@@ -188,7 +191,7 @@ void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t no
     auto_free char *name = job_name_in_table(v, &q->screen);
     request_add_text(&asks, &v->request);
     job_view_add_node_count(&asks, v);
-    screen_add_elapsed(&since, state_since(v), now_wall_us);
+    screen_add_elapsed(&since, state_since(v, now_wall_us), now_wall_us);
     add_where_or_why(&where, v, now_wall_us);
     text_add(&id, id_prefix(""));
     job_view_add_id(&id, v);
@@ -485,14 +488,17 @@ static void rows_placement(struct table *t, const struct job_view *v)
 }
 
 /* The rows "started" and "ended" cover only the job's last run. */
-static void row_all_runs(struct table *t, const struct job_view *v)
+static void row_all_runs(struct table *t, const struct job_view *v, int64_t now_wall_us)
 {
     AUTO(text) struct text total = TEXT_INIT;
     int64_t runs = json_get_integer(v->json, "runs");
-    if (runs < 2 || !job_state_ended(job_view_latest_state(v)))
+    bool with_reruns = v->rerun.id && runs > 1 && job_state_ended(v->rerun.state);
+    if (!with_reruns && !v->has_run && !v->off_gpu_us && !v->left_wall_us)
         return;
-    text_add_duration(&total, json_get_integer(v->json, "ended_runs_us"));
-    text_addf(&total, " in %" PRId64 " runs%s", runs, v->rerun.id ? ", with its reruns" : "");
+    text_add_duration(&total, with_reruns ? json_get_integer(v->json, "ended_runs_us")
+                                          : job_view_run_us(v, now_wall_us));
+    if (runs > 1 && (with_reruns || !v->rerun.id))
+        text_addf(&total, " in %" PRId64 " runs%s", runs, with_reruns ? ", with its reruns" : "");
     row(t, "ran", total.buf);
 }
 
@@ -516,7 +522,7 @@ static void rows_times(struct table *t, const struct job_view *v, int64_t now_wa
         auto_free char *attempt = text_fmt("%u", (unsigned)v->attempt);
         row(t, "attempt", attempt);
     }
-    row_all_runs(t, v);
+    row_all_runs(t, v, now_wall_us);
 }
 
 /* The generic fields of core/job/job_field_table.h. */
@@ -533,11 +539,21 @@ static void rows_fields(struct table *t, const struct job_view *v)
 /* The reason of a pending job names its hold. */
 static void row_later_hold(struct table *t, const struct job_view *v)
 {
-    if (!v->hold || v->state == JOB_PENDING || job_state_ended(v->state))
+    if (!v->hold || (v->state == JOB_PENDING && !v->moving) || job_state_ended(v->state))
         return;
     row(t, "held",
         v->hold == JOB_HOLD_OPERATOR ? "by an operator, if it returns to the queue"
                                      : "if it returns to the queue");
+}
+
+/* Likewise for a pause. */
+static void row_pause(struct table *t, const struct job_view *v)
+{
+    if (!v->paused || v->state == JOB_PENDING || v->reason)
+        return;
+    auto_free char *words =
+        text_fmt("until divvy resume %s%s", id_prefix(""), job_label(&v->facts).text);
+    row(t, "paused", words);
 }
 
 static void row_preempted(struct table *t, const struct job_view *v, int64_t now_wall_us)
@@ -681,6 +697,7 @@ void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen
     text_add(ret, "\n");
     row(&t, "reason", v->reason);
     row_later_hold(&t, v);
+    row_pause(&t, v);
     rows_request(&t, v);
     rows_fields(&t, v);
     row_needs(&t, v);

@@ -38,11 +38,11 @@ static void add_time_since_submission(struct text *t, const struct job_view *job
 static void add_wait(struct text *t, const struct job_view *job)
 {
     int64_t deferred_us = job_eligible_wall_us(&job->facts) - job->submit_wall_us;
-    if (job->attempt > 1) { /* the view has the times of the last attempt only */
+    if (job->attempt > 1 || job->has_run) {
         text_add(t, " waited ");
         add_time_since_submission(t, job,
-                                  job->start_wall_us ? job->start_wall_us : job->end_wall_us);
-        text_addf(t, " for attempt %u, including the earlier attempts.", job->attempt);
+                                  job->end_wall_us - job_view_run_us(job, job->end_wall_us));
+        text_addf(t, " in all, with %u attempt%s.", job->attempt, job->attempt == 1 ? "" : "s");
         return;
     }
     text_add(t, " waited ");

@@ -149,9 +149,11 @@ static void add_member(struct sweep *s, const struct expired_task *task, uint64_
     }
     s->of_batch |= task->array_id != s->id;
     ARRAY_ROOM(s->tasks, s->alloc, s->count + 1);
-    s->tasks[s->count++] = (struct sweep_task){
-        .id = task->id, .run_id = v->id, .state = v->state, .array_index = v->array_index
-    };
+    s->tasks[s->count++] = (struct sweep_task){ .id = task->id,
+                                                .run_id = v->id,
+                                                .state = v->state,
+                                                .word = job_word_of_state(v->state),
+                                                .array_index = v->array_index };
 }
 
 void expired_add_results(const struct expired_tasks *l, uint64_t array_id, struct sweep *ret_sweep,

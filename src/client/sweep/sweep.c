@@ -55,9 +55,27 @@ enum job_state sweep_state(const struct sweep *s)
     return states & 1u << JOB_CANCELLED ? JOB_CANCELLED : JOB_COMPLETED;
 }
 
-const char *sweep_state_word(enum job_state state)
+struct word_counts sweep_count_words(const struct sweep *s)
 {
-    return state == JOB_PENDING ? "waiting" : job_state_name(state);
+    struct word_counts counts = {};
+    for (size_t i = 0; i < s->count; i++)
+        counts.jobs[s->tasks[i].word]++;
+    return counts;
+}
+
+const char *sweep_state_word(const struct sweep *s)
+{
+    enum job_state state = sweep_state(s);
+    struct word_counts counts = sweep_count_words(s);
+    return job_state_ended(state) ? job_state_name(state)
+                                  : job_word_name(word_counts_summary(&counts));
+}
+
+char *sweep_resume_command(const struct sweep *s)
+{
+    if (!s->is_visible || !sweep_count_words(s).jobs[JOB_WORD_PAUSED])
+        return NULL;
+    return text_fmt("divvy resume %s%" PRIu64 " --sweep", id_prefix(""), s->id);
 }
 
 void sweep_add_headline(struct text *t, const char *mark, const struct sweep *s)
@@ -67,11 +85,11 @@ void sweep_add_headline(struct text *t, const char *mark, const struct sweep *s)
         text_addf(t, "%s%" PRIu64 "_[%s] %s", mark, s->id, s->array, s->name);
     else
         text_addf(t, "sweep %s%" PRIu64 " %s", mark, s->id, s->name);
-    for (int state = JOB_STATES - 1; state >= 0; state--) { /* failures first */
-        size_t n = sweep_count(s, (enum job_state)state);
-        if (!n)
+    struct word_counts counts = sweep_count_words(s);
+    for (int word = JOB_WORDS - 1; word >= 0; word--) { /* failures first */
+        if (!counts.jobs[word])
             continue;
-        text_addf(t, "%s%zu %s", separator, n, sweep_state_word((enum job_state)state));
+        text_addf(t, "%s%zu %s", separator, counts.jobs[word], job_word_name((enum job_word)word));
         separator = ", ";
     }
 }
@@ -160,5 +178,5 @@ void sweep_note_rerun(const struct job_view *v)
     if (v->rerun.id)
         subcommand_note("the latest run of %s%s is job %s%" PRIu64 " (%s)", id_prefix("#"),
                         job_label(&v->facts).text, id_prefix(""), v->rerun.id,
-                        sweep_state_word(v->rerun.state));
+                        job_word_name(job_word_of_state(v->rerun.state)));
 }

@@ -28,8 +28,11 @@ bool sweep_may_rerun(const struct sweep *s);
  */
 enum job_state sweep_state(const struct sweep *s);
 
-/* "waiting" for a pending task, otherwise the name of the state. */
-const char *sweep_state_word(enum job_state state);
+struct word_counts sweep_count_words(const struct sweep *s);
+/* sweep_state for people. A sweep is paused if some tasks are, and none is running. */
+const char *sweep_state_word(const struct sweep *s);
+/* The command that continues its paused tasks, or NULL. The caller frees it. */
+char *sweep_resume_command(const struct sweep *s);
 /* `mark` precedes the ID: "#", or a server as in base/location/id_prefix.h. */
 void sweep_add_headline(struct text *t, const char *mark, const struct sweep *s);
 /* Appends "#41_1, #41_2 may have been short of GPU memory", if --gpu-mem auto has marked a task. */

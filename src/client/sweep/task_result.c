@@ -131,14 +131,18 @@ static bool has_started(const struct job_view *v)
     return v->start_wall_us && v->state != JOB_PENDING;
 }
 
-/* `ended_us` covers the runs that have ended, with the latest one; 0: `latest` is the only run. */
+static int64_t last_run_us(const struct job_view *v)
+{
+    return job_view_run_us(v, clock_now().wall_us) - v->past_run_us;
+}
+
+/* For a task with reruns, `ended_us` covers all runs that have ended. Otherwise it is 0. */
 static int64_t duration_of(const struct job_view *latest, int64_t ended_us)
 {
-    if (!has_started(latest))
-        return ended_us ? ended_us : -1;
-    if (job_state_ended(latest->state))
-        return MAX_OF(latest->end_wall_us - latest->start_wall_us, ended_us);
-    return ended_us + MAX_OF(clock_now().wall_us - latest->start_wall_us, 0);
+    if (ended_us)
+        return ended_us + (job_state_ended(latest->state) ? 0 : last_run_us(latest));
+    bool has_run = has_started(latest) || latest->has_run;
+    return has_run ? job_view_run_us(latest, clock_now().wall_us) : -1;
 }
 
 /* `ended_hours` covers the runs that have ended. */
@@ -147,7 +151,7 @@ static double gpu_hours_of(const struct job_view *latest, double ended_hours)
     if (!has_started(latest) || job_state_ended(latest->state))
         return ended_hours;
     double gpus = (double)charge_dominant_ppm(&latest->place) / PPM;
-    return ended_hours + gpus * (double)duration_of(latest, 0) / (double)CLOCK_HOUR;
+    return ended_hours + gpus * (double)last_run_us(latest) / (double)CLOCK_HOUR;
 }
 
 static double ended_gpu_hours(const struct job_view *v)
@@ -164,7 +168,7 @@ void task_result_make(const struct job_view *v, struct task_result *ret)
         .state = v->state,
         .state_word = job_state_word(v),
         .exit_status = v->exit.kind == EXIT_NONE ? -1 : job_exit_status(&v->exit),
-        .duration_us = duration_of(v, ended_runs_us(v)),
+        .duration_us = duration_of(v, v->rerun.id ? ended_runs_us(v) : 0),
         .gpu_hours = gpu_hours_of(v, ended_gpu_hours(v)),
         .gpu_mem_peak_bytes = v->exit.gpu_mem_peak_bytes,
         .params = json_incref(json_object_get(v->json, "params")),

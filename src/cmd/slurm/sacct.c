@@ -177,7 +177,7 @@ static bool is_wanted(const struct job_view *v, const void *arg)
     bool own = c->everybody || c->users || c->jobs || v->uid == getuid() || getuid() == 0;
     return own && (!c->here || v->start_wall_us) && v->submit_wall_us < c->to_wall_us &&
            (!v->end_wall_us || v->end_wall_us >= c->from_wall_us) &&
-           (!c->states || (c->states >> slurm_sacct_state(v) & 1)) &&
+           (!c->states || c->states & slurm_state_bit(v, slurm_sacct_state(v))) &&
            jobs_list_has(c->names, v->name) && jobs_list_has(c->accounts, v->account) &&
            jobs_match_qos(c->qos, v) && jobs_match_user(c->users, v);
 }

@@ -254,10 +254,10 @@ static int cancel_named(struct client *client, struct call *c, char **words)
 static bool is_chosen(const struct job_view *v, const void *arg)
 {
     const struct call *c = arg;
-    return (!c->states || (c->states >> v->state & 1)) && (!c->me || v->uid == getuid()) &&
-           (!c->here || v->start_wall_us) && jobs_match_user(c->user, v) &&
-           jobs_list_has(c->account, v->account) && jobs_list_has(c->name, v->name) &&
-           jobs_match_qos(c->qos, v);
+    return (!c->states || c->states & slurm_state_bit(v, v->state)) &&
+           (!c->me || v->uid == getuid()) && (!c->here || v->start_wall_us) &&
+           jobs_match_user(c->user, v) && jobs_list_has(c->account, v->account) &&
+           jobs_list_has(c->name, v->name) && jobs_match_qos(c->qos, v);
 }
 
 /* Fetches the jobs with the given IDs, or all jobs if there are none. */

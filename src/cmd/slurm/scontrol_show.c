@@ -56,7 +56,7 @@ static void add_times(struct text *t, const struct slurm_job *j)
 {
     const struct job_view *v = j->v;
     text_add(t, "\n   RunTime=");
-    slurm_add_sacct_duration(t, slurm_elapsed_us(v, j->now_wall_us));
+    slurm_add_sacct_duration(t, job_view_limit_used_us(v, j->now_wall_us));
     text_add(t, " TimeLimit=");
     if (v->limit_us)
         slurm_add_sacct_duration(t, v->limit_us);
@@ -154,7 +154,7 @@ void scontrol_add_job(struct text *t, const struct slurm_job *j, bool one_line, 
               "\n   Requeue=1 Restarts=%u BatchFlag=%d Reboot=0 ExitCode=",
               user, (unsigned)v->uid, j->group(v->gid), (unsigned)v->gid, v->hold ? 0 : 1, v->nice,
               v->account ? v->account : "(null)", v->qos && v->qos[0] ? v->qos : "normal",
-              slurm_state(v->state), slurm_reason(v), v->dependency ? v->dependency : "(null)",
+              slurm_state(v, v->state), slurm_reason(v), v->dependency ? v->dependency : "(null)",
               v->attempt > 1 ? v->attempt - 1 : 0, !v->attached);
     slurm_add_exit(&r, &v->exit);
     add_times(&r, j);

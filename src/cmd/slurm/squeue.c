@@ -196,7 +196,7 @@ static bool is_wanted(const struct job_view *v, const void *arg)
     bool ended = job_state_ended(v->state);
     if (ended && v->end_wall_us < listed_from_wall_us(c))
         return false;
-    if (c->states ? !(c->states >> v->state & 1) : ended)
+    if (c->states ? !(c->states & slurm_state_bit(v, v->state)) : ended)
         return false;
     return (!c->me || v->uid == getuid()) && (!c->here || v->start_wall_us) &&
            jobs_list_has(c->accounts, v->account) && jobs_list_has(c->names, v->name) &&

@@ -10,7 +10,7 @@ static const struct {
     const char *key, *path;
 } parts[] = {
     { "inventory", "/v1/inventory?overview=true" },
-    { "pending", "/v1/jobs?state=pending&order=start&fold=true&sweeps=true&brief=true&limit=12" },
+    { "pending", "/v1/jobs?state=waiting&order=start&fold=true&sweeps=true&brief=true&limit=12" },
     { "shares", "/v1/shares" },
     { "services", "/v1/services" },
 };

@@ -16,11 +16,11 @@ struct shape {
 };
 
 /* clang-format off */
-#define HOLD { "hold", "kind user lease_kind service= until_wall_us limit_end_wall_us idle_since_wall_us idle_from_wall_us load_percent load_joint" }
+#define HOLD { "hold", "kind user lease_kind service= until_wall_us limit_end_wall_us idle_since_wall_us idle_from_wall_us load_percent load_joint paused" }
 #define OFFER "kind profile start units mem_bytes until_wall_us"
 
 static const struct shape free_now_objects[] = { { "offer", OFFER }, { NULL } };
-static const struct shape sweep_objects[] = { { "counts", "pending" }, { NULL } };
+static const struct shape sweep_objects[] = { { "words", "waiting held" }, { NULL } };
 static const struct shape holder_only[] = { HOLD, { NULL } };
 static const struct shape shared_objects[] = { { "shares", "mem_bytes load_percent load_joint", holder_only }, { NULL } };
 static const struct shape vgpu_objects[] = {

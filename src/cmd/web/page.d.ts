@@ -48,6 +48,7 @@ interface Hold {
   pid?: Maybe<number>;
   until_wall_us?: Maybe<number>;
   limit_end_wall_us?: number;
+  paused?: boolean;
   idle_since_wall_us?: Maybe<number>;
   idle_from_wall_us?: number;
   idle_end_wall_us?: Maybe<number>;
@@ -95,6 +96,10 @@ interface Job extends Reasoned {
   expected_place?: Maybe<string>;
   hold?: Maybe<'user' | 'operator'>;
   paused?: boolean;
+  has_run?: boolean;
+  /** The run time of all its runs, if it stands still; otherwise the moment from which it counts. */
+  run_us?: number;
+  run_since_wall_us?: number;
   runs_again?: boolean;
   array?: Maybe<{ id: number; index?: number; tasks?: number; indices?: Maybe<string> }>;
   exit?: Maybe<{ gpu_mem_peak_bytes?: Maybe<number>; gpu_load_percent?: Maybe<number>; cpu_us?: Maybe<number> }>;
@@ -122,7 +127,9 @@ interface SweepSummary {
   name: string;
   tasks: number;
   state: string;
-  counts: Record<string, number>;
+  state_word: string;
+  /** The number of tasks for each state word. */
+  words: Record<string, number>;
 }
 
 interface SweepTask extends Reasoned {
@@ -143,7 +150,6 @@ interface SweepTask extends Reasoned {
 type SweepPoint = [label: string, value: string, result: number];
 
 interface Sweep extends SweepSummary {
-  state_word: string;
   user: string;
   uid: number;
   of_batch: boolean;

@@ -91,18 +91,45 @@ static void add_idle_time(json_t *hold)
         json_put_i64(hold, "idle_from_wall_us", since_us + USAGE_IDLE_AFTER_US);
 }
 
-static void complete_job(json_t *object)
+/* The page counts on from `run_since_wall_us`, so that a response stays right while the job runs. */
+static void put_run_time(json_t *object, const struct job_view *job, struct now now)
+{
+    int64_t run_us = job_view_run_us(job, now.wall_us);
+    if (job_view_run_us(job, now.wall_us + CLOCK_MINUTE) > run_us)
+        json_put_i64(object, "run_since_wall_us", now.wall_us - run_us);
+    else
+        json_put_nonzero(object, "run_us", run_us);
+}
+
+bool wording_read_job(json_t *object, struct job_view *ret)
 {
     enum job_state state;
     if (json_get_integer(object, "id") <= 0 || !json_object_get(object, "request") ||
         job_state_parse(json_get_text_or_empty(object, "state"), &state) < 0)
-        return;
+        return false;
     struct job_view job = { .json = object };
     job.state = state;
     (void)job_hold_parse(json_get_text_or_empty(object, "hold"), &job.hold); /* else: none */
     job.start_wall_us = json_get_integer(object, "start_wall_us");
     job.limit_us = json_get_integer(object, "limit_us");
     job.earlier_run_us = json_get_integer(object, "earlier_run_us");
+    job.end_wall_us = json_get_integer(object, "end_wall_us");
+    job.past_run_us = json_get_integer(object, "past_run_us");
+    job.off_gpu_us = json_get_integer(object, "off_gpu_us");
+    job.left_wall_us = json_get_integer(object, "left_gpu_wall_us");
+    job.has_run = json_is_true(json_object_get(object, "has_run"));
+    job.moving = json_is_true(json_object_get(object, "moving"));
+    job.paused = json_is_true(json_object_get(object, "paused"));
+    *ret = job;
+    return true;
+}
+
+static void complete_job(json_t *object, struct now now)
+{
+    struct job_view job;
+    if (!wording_read_job(object, &job))
+        return;
+    put_run_time(object, &job, now);
     json_put_text(object, "state_word", job_state_word(&job));
     json_put_nonzero(object, "limit_end_wall_us", job_limit_end_wall_us(&job));
 }
@@ -117,7 +144,7 @@ void wording_add(json_t *response, struct now now)
     for (void *at = json_object_iter(response); at; at = json_object_iter_next(response, at))
         wording_add(json_object_iter_value(at), now);
     add_reason_texts(response, now);
-    complete_job(response);
+    complete_job(response, now);
     add_cause_texts(response);
     add_health_word(response);
     add_idle_time(response);

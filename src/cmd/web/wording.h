@@ -19,10 +19,14 @@
 #include <jansson.h>
 
 #include "base/text.h"
+#include "core/job/api_views.h"
 #include "core/job/reason.h"
 
 void wording_add(json_t *response, struct now now);
 /* Sets `key` to the texts of one clause, in the form of `reason_texts`. */
 void wording_put_clause(json_t *object, const char *key, struct reason_clause clause);
+
+/* Reads what a job's state word and times need. `ret` needs no cleanup. False: it is no job. */
+bool wording_read_job(json_t *object, struct job_view *ret);
 
 #endif

@@ -294,7 +294,7 @@ static const char *const brief_keys[] = {
     "hold", "array", "exit", "exit_status", "attached", "service", "replica",
     "gpu_mem_min_bytes", "dedicated", "no_mig", "params", "unused_params", "arguments", "rerun",
     "earlier_run_us", "gpu_load_joint", "paused", "has_run", "moving", "past_run_us", "off_gpu_us",
-    "left_gpu_wall_us",
+    "left_gpu_wall_us", "runs_again",
 };
 /* clang-format on */
 

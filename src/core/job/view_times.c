@@ -6,7 +6,7 @@
 static int64_t attempt_run_us(const struct job_view *v, int64_t now_wall_us)
 {
     int64_t end_wall_us = v->end_wall_us ? v->end_wall_us : now_wall_us;
-    if (!v->start_wall_us || v->state == JOB_PENDING)
+    if (!v->start_wall_us || (v->state == JOB_PENDING && !v->end_wall_us))
         return 0;
     if (v->left_wall_us)
         end_wall_us = v->left_wall_us;

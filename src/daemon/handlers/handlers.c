@@ -12,6 +12,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/stuck.h"
 #include "daemon/jobs/notes/task_record.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/queue/queue.h"
 #include "daemon/store/recovery/damage.h"
@@ -189,12 +190,27 @@ int handlers_view_why(struct daemon *d, uint64_t id, bool is_for_owner, struct w
     return 0;
 }
 
+/* The jobs that are not what their state suggests. */
+static void put_resting_jobs(json_t *out, struct daemon *d)
+{
+    uint32_t suspended = 0, between_runs = 0;
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        const struct job *j = jobs_active(d, i);
+        suspended += j->state == JOB_RUNNING && job_is_paused(j);
+    }
+    for (const struct job_counts *t = job_counts_first(d); t; t = t->next)
+        between_runs += t->between_runs;
+    json_put_u64(out, "jobs_suspended", suspended);
+    json_put_u64(out, "jobs_between_runs", between_runs);
+}
+
 static int show_status(struct daemon *d, struct route_call *c, struct err *)
 {
     struct daemon_view v;
     uint64_t next_job_id = 0;
     handlers_view_status(d, c->who, &v);
     json_t *j = daemon_view_to_json(&v);
+    put_resting_jobs(j, d);
     json_put_bool(j, "own_variables", true);
     json_put_u64(j, "first_job_id", d->config.first_job_id ? d->config.first_job_id : 1);
     if (submit_next_job_id(d, &next_job_id, NULL) == 0)

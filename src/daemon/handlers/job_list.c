@@ -25,6 +25,9 @@
 /* For brief lists of a long queue, which viewers read every second. */
 #define EXPLAINED_BRIEF_MAX 16
 #define LONG_QUEUE 1000
+/* Bits of a filter's states that only a request sets. They divide the jobs that have not ended. */
+#define STATES_WAITING (1u << JOB_STATES)
+#define STATES_STARTED (2u << JOB_STATES)
 
 struct list {
     struct daemon *daemon;
@@ -78,13 +81,22 @@ static bool matches_text(const struct job *j, const char *text)
     return j->id == id || j->array_id == id || j->batch_id == id;
 }
 
+static bool matches_filter(const struct job_filter *f, const struct job *j)
+{
+    bool waits = j->state == JOB_PENDING && job_awaits_first_run(&j->facts);
+    if (!(f->states & (waits ? STATES_WAITING : STATES_STARTED)))
+        return job_filter_matches(f, j->state, j->uid, j->user, j->account);
+    struct job_filter any_state = *f;
+    any_state.states = 0;
+    return job_filter_matches(&any_state, j->state, j->uid, j->user, j->account);
+}
+
 static void collect(struct list *l)
 {
     struct job *j;
     uint64_t after = l->filter->by_start ? 0 : l->filter->after;
     for (size_t i = 0; (j = jobs_next(l->daemon, &i));) {
-        if (j->id <= after || job_state_ended(j->state) ||
-            !job_filter_matches(l->filter, j->state, j->uid, j->user, j->account) ||
+        if (j->id <= after || job_state_ended(j->state) || !matches_filter(l->filter, j) ||
             (l->filter->batch_id && j->batch_id != l->filter->batch_id) ||
             !matches_text(j, l->filter->match))
             continue;
@@ -436,6 +448,10 @@ static uint32_t state_bits(const char *name)
         return JOB_STATES_ENDED;
     if (strcmp(name, "active") == 0)
         return ((1u << JOB_STATES) - 1) & ~JOB_STATES_ENDED;
+    if (strcmp(name, "waiting") == 0)
+        return STATES_WAITING;
+    if (strcmp(name, "started") == 0)
+        return STATES_STARTED;
     return job_state_parse(name, &state) < 0 ? 0 : 1u << state;
 }
 

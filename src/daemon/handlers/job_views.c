@@ -9,6 +9,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_faults.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/bookings/bookings.h"
@@ -181,7 +182,7 @@ void handlers_view_live(struct daemon *d, const struct job *j, bool explain, str
                             .reason = stored_reason(j),
                             .attempt = j->attempts,
                             .runs_again = job_expects_rerun(j),
-                            .paused = j->paused_by_owner,
+                            .paused = job_is_paused(j),
                             .tasks = request_tasks(&j->request),
                             .start_wall_us = start_wall(a),
                             .enforced = -1 };

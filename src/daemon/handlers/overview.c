@@ -10,6 +10,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/leases/leases.h"
 #include "daemon/users/users.h"
 #include "daemon/api/route.h"
@@ -49,6 +50,8 @@ static void put_job_activity(json_t *hold, const struct job *j, const struct gpu
         sample = samples_of_allocation(j, i);
     json_put_text(hold, "account", j->account);
     json_put_text(hold, "service", job_is_replica(&j->facts) ? j->service : NULL);
+    if (job_is_paused(j))
+        json_put_bool(hold, "paused", true);
     put_time(hold, "idle_since_wall_us", i != SIZE_MAX ? idle_allocation_since_us(j, i) : 0, now);
     put_time(hold, "idle_end_wall_us", idle_stop_time_us(j), now);
     put_known(hold, "load_percent", sample.load_known, sample.load_percent);

@@ -1,9 +1,12 @@
 #include "daemon/handlers/sweep_rows.h"
 
+#include "core/job/state_words.h"
 #include "daemon/handlers/internal.h"
+#include "daemon/jobs/paused.h"
 
 struct sweep_row {
     size_t counts[JOB_STATES], tasks;
+    struct word_counts words;
     json_t *started; /* job IDs; NULL: none */
 };
 
@@ -26,6 +29,7 @@ static void count_tasks(struct daemon *d, struct sweep_rows *rows)
             continue;
         row->tasks++;
         row->counts[j->state]++;
+        row->words.jobs[job_word_of(&j->facts, job_is_paused(j))]++;
         if (j->state == JOB_PENDING)
             continue;
         if (!row->started)
@@ -63,6 +67,8 @@ void sweep_rows_put(json_t *out, const struct sweep_rows *rows, const struct job
     json_put_u64(j, "id", job_sweep_id(job));
     json_put_u64(j, "tasks", row->tasks);
     json_put(j, "counts", counts);
+    json_put(j, "words", word_counts_to_json(&row->words));
+    json_put_text(j, "state_word", job_word_name(word_counts_summary(&row->words)));
     json_put(j, "started", row->started ? json_incref(row->started) : json_array());
     json_put(out, "sweep", j);
 }

@@ -50,16 +50,19 @@ void job_counts_add(struct job *j)
     if (job_state_ended(j->state))
         return;
     job_owner_of(j->daemon, j->uid)->jobs++;
-    tally_of(j->daemon->jobs, j)->jobs[j->state]++;
+    struct job_counts *t = tally_of(j->daemon->jobs, j);
+    t->jobs[j->state]++;
+    t->between_runs += j->state == JOB_PENDING && j->has_run;
 }
 
 void job_counts_remove(struct job *j)
 {
     if (job_state_ended(j->state))
         return;
-    uint32_t *jobs = &tally_of(j->daemon->jobs, j)->jobs[j->state];
-    assert(*jobs > 0);
-    --*jobs;
+    struct job_counts *t = tally_of(j->daemon->jobs, j);
+    assert(t->jobs[j->state] > 0);
+    t->jobs[j->state]--;
+    t->between_runs -= j->state == JOB_PENDING && j->has_run;
     job_owner_of(j->daemon, j->uid)->jobs--;
 }
 

@@ -351,6 +351,7 @@ void jobs_mark_allocations(struct daemon *d);
 struct job_counts {
     const char *account, *qos;
     uint32_t jobs[JOB_COMPLETED]; /* indexed by state */
+    uint32_t between_runs;        /* those of the pending jobs that have run */
     struct job_counts *next, *same_account;
 };
 

@@ -16,4 +16,10 @@
 int job_pause(struct job *j, bool keeps_gpu, struct err *e);
 int job_resume(struct job *j, struct err *e);
 
+/* What the views call paused. */
+static inline bool job_is_paused(const struct job *j)
+{
+    return j->paused_by_owner;
+}
+
 #endif

@@ -117,13 +117,13 @@ static void qos(struct text *t, const void *row)
 static void state(struct text *t, const void *row)
 {
     VIEW;
-    text_add(t, slurm_state(v->state));
+    text_add(t, slurm_state(v, v->state));
 }
 
 static void state_short(struct text *t, const void *row)
 {
     VIEW;
-    text_add(t, slurm_state_short(v->state));
+    text_add(t, slurm_state_short(v, v->state));
 }
 
 /* Did the job end by a signal, including those of a time limit or scancel? */
@@ -140,7 +140,7 @@ static void state_long(struct text *t, const void *row)
     const struct job_view *v = j->v;
     enum job_state now = slurm_sacct_state(v);
     const char *who = slurm_cancelled_by(v);
-    text_add(t, slurm_state(j->batch && ended_from_outside(v) ? JOB_CANCELLED : now));
+    text_add(t, slurm_state(v, j->batch && ended_from_outside(v) ? JOB_CANCELLED : now));
     if (who && !j->batch && text_same(who, v->user))
         text_addf(t, " by %u", (unsigned)v->uid);
 }
@@ -175,7 +175,7 @@ static void nodes_assigned(struct text *t, const void *row)
 static void time_used(struct text *t, const void *row)
 {
     ROW;
-    slurm_add_squeue_duration(t, slurm_elapsed_us(j->v, j->now_wall_us));
+    slurm_add_squeue_duration(t, job_view_limit_used_us(j->v, j->now_wall_us));
 }
 
 static void time_limit(struct text *t, const void *row)
@@ -190,7 +190,7 @@ static void time_limit(struct text *t, const void *row)
 static void time_left(struct text *t, const void *row)
 {
     ROW;
-    int64_t left = j->v->limit_us - j->v->earlier_run_us - slurm_elapsed_us(j->v, j->now_wall_us);
+    int64_t left = j->v->limit_us - job_view_limit_used_us(j->v, j->now_wall_us);
     if (j->v->limit_us)
         slurm_add_squeue_duration(t, left);
     else
@@ -200,26 +200,28 @@ static void time_left(struct text *t, const void *row)
 static void elapsed(struct text *t, const void *row)
 {
     ROW;
-    slurm_add_sacct_duration(t, slurm_elapsed_us(j->v, j->now_wall_us));
+    slurm_add_sacct_duration(t, job_view_limit_used_us(j->v, j->now_wall_us));
 }
 
 static void elapsed_raw(struct text *t, const void *row)
 {
     ROW;
-    text_addf(t, "%" PRId64, slurm_elapsed_us(j->v, j->now_wall_us) / CLOCK_SECOND);
+    text_addf(t, "%" PRId64, job_view_limit_used_us(j->v, j->now_wall_us) / CLOCK_SECOND);
 }
 
 static void cpu_time(struct text *t, const void *row)
 {
     ROW;
-    slurm_add_sacct_duration(t, slurm_elapsed_us(j->v, j->now_wall_us) * (int64_t)slurm_cpus(j->v));
+    slurm_add_sacct_duration(t, job_view_limit_used_us(j->v, j->now_wall_us) *
+                                    (int64_t)slurm_cpus(j->v));
 }
 
 static void cpu_time_raw(struct text *t, const void *row)
 {
     ROW;
     text_addf(t, "%" PRId64,
-              slurm_elapsed_us(j->v, j->now_wall_us) / CLOCK_SECOND * (int64_t)slurm_cpus(j->v));
+              job_view_limit_used_us(j->v, j->now_wall_us) / CLOCK_SECOND *
+                  (int64_t)slurm_cpus(j->v));
 }
 
 static void limit_clock(struct text *t, const void *row)

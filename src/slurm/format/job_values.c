@@ -12,6 +12,7 @@
 #include "core/job/job_array.h"
 
 #define BIT(s) (1u << JOB_##s)
+#define SUSPENDED (1u << 30)
 #define NO_JOB (1u << 31) /* matches no state, but keeps the mask nonzero */
 
 /* A state's name is the first row with its bit. Rows without bits are states that Divvy lacks. */
@@ -29,7 +30,8 @@ static const struct {
     { "OUT_OF_MEMORY", "OOM", BIT(OOM) },
     { "PREEMPTED", "PR", BIT(PREEMPTED) },
     { "NODE_FAIL", "NF", BIT(LOST) },
-    { "ALL", "ALL", (1u << JOB_STATES) - 1 },
+    { "SUSPENDED", "S", SUSPENDED },
+    { "ALL", "ALL", ((1u << JOB_STATES) - 1) | SUSPENDED },
     { "BOOT_FAIL", "BF", 0 },
     { "CONFIGURING", "CF", 0 },
     { "DEADLINE", "DL", 0 },
@@ -43,26 +45,30 @@ static const struct {
     { "SPECIAL_EXIT", "SE", 0 },
     { "STAGE_OUT", "SO", 0 },
     { "STOPPED", "ST", 0 },
-    { "SUSPENDED", "S", 0 },
 };
 #define WORDS (sizeof words / sizeof *words)
 
-static size_t row_of(enum job_state s)
+uint32_t slurm_state_bit(const struct job_view *v, enum job_state s)
+{
+    return s == JOB_RUNNING && v->paused ? SUSPENDED : 1u << s;
+}
+
+static size_t row_of(const struct job_view *v, enum job_state s)
 {
     size_t i = 0;
-    while (!(words[i].states >> s & 1)) /* terminates at "ALL" */
+    while (!(words[i].states & slurm_state_bit(v, s))) /* terminates at "ALL" */
         i++;
     return i;
 }
 
-const char *slurm_state(enum job_state s)
+const char *slurm_state(const struct job_view *v, enum job_state s)
 {
-    return words[row_of(s)].name;
+    return words[row_of(v, s)].name;
 }
 
-const char *slurm_state_short(enum job_state s)
+const char *slurm_state_short(const struct job_view *v, enum job_state s)
 {
-    return words[row_of(s)].brief;
+    return words[row_of(v, s)].brief;
 }
 
 int slurm_states_parse(const char *list, uint32_t *ret, struct err *e)
@@ -181,7 +187,7 @@ const char *slurm_reason(const struct job_view *v)
 {
     if (v->state != JOB_PENDING)
         return ended_by(v->state);
-    if (v->hold)
+    if ((v->hold && !v->moving) || v->paused)
         return v->hold == JOB_HOLD_OPERATOR ? "JobHeldAdmin" : "JobHeldUser";
     return waits_for(first_code(v));
 }
@@ -264,12 +270,6 @@ void slurm_add_size(struct text *t, uint64_t bytes)
         text_addf(t, "%" PRIu64 "%s", mib, mib ? "M" : "");
 }
 
-int64_t slurm_elapsed_us(const struct job_view *v, int64_t now_wall_us)
-{
-    int64_t until = v->end_wall_us ? v->end_wall_us : now_wall_us;
-    return v->start_wall_us && until > v->start_wall_us ? until - v->start_wall_us : 0;
-}
-
 const char *slurm_command(const struct job_view *v)
 {
     return v->argv && v->argv[0] && strcmp(v->argv[0], SLURM_WRAP) != 0 ? v->argv[0] : "(null)";
@@ -309,7 +309,7 @@ int64_t slurm_end_us(const struct job_view *v)
 {
     if (v->end_wall_us)
         return v->end_wall_us;
-    return v->start_wall_us && v->limit_us ? v->start_wall_us + v->limit_us - v->earlier_run_us : 0;
+    return job_view_limit_end_wall_us(v);
 }
 
 static uint32_t tasks_of(const struct job_view *v)

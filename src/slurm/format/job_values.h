@@ -4,7 +4,7 @@
  * Programs compare these strings exactly, and some treat an unknown state as finished. Only Slurm's
  * own names are therefore used: a job that is being prepared is still PENDING.
  *
- *     slurm_state(JOB_RUNNING)             "RUNNING"
+ *     slurm_state(v, JOB_RUNNING)          "RUNNING"
  *     slurm_add_exit(&t, &v->exit)         "3:0", "0:9"
  *     slurm_add_squeue_duration(&t, us)    "0:02", "1-00:00:00"
  *
@@ -20,10 +20,12 @@
 #define SLURM_WRAP "wrap"                /* the name of an sbatch --wrap job */
 #define SLURM_EMULATED_VERSION "22.05.8" /* the release whose output is imitated */
 
-const char *slurm_state(enum job_state s);       /* "RUNNING" */
-const char *slurm_state_short(enum job_state s); /* "R" */
+/* `s` is the job's state, or slurm_sacct_state. A running job that is paused is SUSPENDED. */
+const char *slurm_state(const struct job_view *v, enum job_state s);       /* "RUNNING" */
+const char *slurm_state_short(const struct job_view *v, enum job_state s); /* "R" */
+uint32_t slurm_state_bit(const struct job_view *v, enum job_state s);
 /*
- * Parses "PD,running,all" into a mask of 1 << enum job_state. A Slurm state that Divvy lacks sets a
+ * Parses "PD,running,all" into a mask of slurm_state_bit. A Slurm state that Divvy lacks sets a
  * bit that matches no job, so the mask is still nonzero. -EINVAL: not a Slurm state.
  */
 int slurm_states_parse(const char *list, uint32_t *ret, struct err *e);
@@ -61,8 +63,6 @@ const char *slurm_command(const struct job_view *v);
 void slurm_add_output(struct text *t, const struct job_view *v);
 void slurm_add_error(struct text *t, const struct job_view *v); /* the same for standard error */
 
-/* The run time so far, or in total. */
-int64_t slurm_elapsed_us(const struct job_view *v, int64_t now_wall_us);
 /* When the job became eligible to start. Until then, its --begin time or its submission. */
 int64_t slurm_eligible_us(const struct job_view *v);
 /* When the job ended, or reaches its time limit; 0: unknown. */

@@ -104,7 +104,7 @@ static void put_times(json_t *j, const struct job_view *v)
 
 static void put_state(json_t *j, const struct job_view *v)
 {
-    json_put_text(j, "job_state", slurm_state(v->state));
+    json_put_text(j, "job_state", slurm_state(v, v->state));
     json_put_text(j, "state_reason", slurm_reason(v));
     json_put_text(j, "dependency", v->dependency ? v->dependency : "");
     json_put_i64(j, "priority", v->hold ? 0 : 1);

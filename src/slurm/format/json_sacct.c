@@ -65,7 +65,7 @@ static void put_time(json_t *j, const struct slurm_job *row)
     int64_t cpu_us = v->exit.cpu_us;
     static const char *const unknown[] = { "time/system/seconds", "time/system/microseconds",
                                            "time/user/seconds", "time/user/microseconds" };
-    put_number(j, "time/elapsed", slurm_elapsed_us(v, row->now_wall_us) / CLOCK_SECOND);
+    put_number(j, "time/elapsed", job_view_limit_used_us(v, row->now_wall_us) / CLOCK_SECOND);
     put_number(j, "time/start", v->start_wall_us / CLOCK_SECOND);
     put_number(j, "time/end", v->end_wall_us / CLOCK_SECOND);
     put_number(j, "time/suspended", 0);
@@ -135,7 +135,7 @@ static json_t *step_of(const struct slurm_job *row)
     put_number(j, "CPU/requested_frequency/min", 0);
     put_number(j, "CPU/requested_frequency/max", 0);
     put_text(j, "kill_request_user", slurm_cancelled_by(v));
-    put_text(j, "state", slurm_state(slurm_sacct_state(v)));
+    put_text(j, "state", slurm_state(v, slurm_sacct_state(v)));
     put_number(j, "statistics/CPU/actual_frequency", 0);
     put_number(j, "statistics/energy/consumed", 0);
     put_number(j, "step/job_id", (int64_t)v->id);
@@ -211,7 +211,7 @@ json_t *slurm_json_sacct_job(const struct slurm_job *row, bool steps)
     put_number(j, "priority", 1);
     put_owner(j, row);
     put_array(j, v);
-    put_text(j, "state/current", slurm_state(slurm_sacct_state(v)));
+    put_text(j, "state/current", slurm_state(v, slurm_sacct_state(v)));
     put_text(j, "state/reason", slurm_reason(v));
     put_exit(j, "exit_code", &v->exit);
     put_exit(j, "derived_exit_code", &v->exit);

@@ -19,7 +19,7 @@ static int64_t or_last(int64_t n)
 
 static int64_t number_by(char letter, const struct job_view *v, int64_t now_wall_us)
 {
-    int64_t ran_us = slurm_elapsed_us(v, now_wall_us);
+    int64_t ran_us = job_view_limit_used_us(v, now_wall_us);
     switch (letter) {
     case 'C':
     case 'c':

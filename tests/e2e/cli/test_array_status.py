@@ -49,6 +49,6 @@ def test_a_large_array_is_summarized_also_beyond_the_list_of_ended_jobs(divvy):
     lines = divvy.run("show", job).stdout.splitlines()
     states = dict(line.split()[:2] for line in lines if line.startswith("1_"))
     assert (states["1_5"], states["1_7"], states["1_1"]) == ("cancelled", "completed", "held")
-    assert "10008 waiting" in lines[0]
+    assert "10008 held" in lines[0]
     divvy.run("cancel", job)
     assert divvy.run("show", job).stdout.startswith("#1_[1-10010] sweep  10009 cancelled, 1 completed\n")

@@ -209,7 +209,7 @@ def test_the_table_of_a_large_sweep_is_short(divvy):
     divvy.wait(job + 9000)
     table = on_terminal(divvy, "show", columns=80)
     assert len(table.splitlines()) < 24
-    assert "2000 cancelled, 1 completed, 7999 waiting" in table and "result 9001" in table
+    assert "2000 cancelled, 1 completed, 7999 held" in table and "result 9001" in table
     assert f"For the other 9989 tasks: divvy show --csv {job}" in table
 
 

@@ -253,7 +253,7 @@ def test_the_board_is_read_only_and_shows_only_the_allowed_names(box, machine):
             document = board.get("/board.json", Host="wall.example").json()
             assert document["inventory"]["cards"][0]["hold"]["user"] == shown
             rows = [(row["user"], row["sweep"]) for row in document["pending"]["jobs"]]
-            assert rows == [(shown, {"counts": {"pending": 3}})]
+            assert rows == [(shown, {"words": {"waiting": 3}})]
             text = json.dumps({**document, "host": ""})
             assert [word for word in ("secret", "divvy-probe", *(f'"{name}"' for name in hidden)) if word in text] == []
             assert "Uid:\t0\t" not in pathlib.Path(f"/proc/{board.process.pid}/status").read_text()

@@ -121,7 +121,14 @@ static void row_jobs(struct table *t, const struct daemon_view *v)
     uint32_t ended = 0;
     for (int s = JOB_COMPLETED; s < JOB_STATES; s++)
         ended += v->jobs[s];
-    text_addf(&words, "%u running, %u waiting", v->jobs[JOB_RUNNING], v->jobs[JOB_PENDING]);
+    uint32_t paused = (uint32_t)json_get_integer(v->json, "jobs_suspended");
+    uint32_t between_runs = (uint32_t)json_get_integer(v->json, "jobs_between_runs");
+    text_addf(&words, "%u running, %u waiting", v->jobs[JOB_RUNNING] - paused,
+              v->jobs[JOB_PENDING] - between_runs);
+    if (paused)
+        text_addf(&words, ", %u paused", paused);
+    if (between_runs)
+        text_addf(&words, ", %u between two runs", between_runs);
     if (under_way)
         text_addf(&words, ", %u starting or ending", under_way);
     text_addf(&words, ", %u ended since divvyd started", ended);

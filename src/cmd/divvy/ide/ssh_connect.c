@@ -240,8 +240,7 @@ static void report_running(const struct connection *c, const struct job_view *v)
     text_add(&t, " after the last connection closes unless it is busy");
     if (v->limit_us > 0) {
         text_add(&t, ", or at its time limit (");
-        screen_add_timestamp(&t, (v->start_wall_us ? v->start_wall_us : now_us) + v->limit_us,
-                             now_us);
+        screen_add_timestamp(&t, now_us + v->limit_us - job_view_limit_used_us(v, now_us), now_us);
         text_add(&t, ")");
     }
     subcommand_note("%s", t.buf);

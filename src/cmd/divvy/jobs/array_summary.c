@@ -9,13 +9,13 @@
 
 #define FAILURES_NAMED 10
 
-/* Appends the indices of the tasks that are in one of `states`, and returns whether there are any. */
-static bool add_indices(struct text *t, const struct sweep *s, uint32_t states)
+/* Appends the indices of the tasks that have this word, and returns whether there are any. */
+static bool add_indices(struct text *t, const struct sweep *s, enum job_word word)
 {
     auto_free uint32_t *indices = mem_new((s->count + 1) * sizeof *indices);
     size_t n = 0;
     for (size_t i = 0; i < s->count; i++)
-        if (states & 1u << s->tasks[i].state)
+        if (s->tasks[i].word == word)
             indices[n++] = s->tasks[i].index;
     if (n)
         job_array_add_text(t, indices, n);
@@ -56,16 +56,21 @@ void array_summary(struct client *c, const struct sweep *s, bool names_failures,
     const char *mark = id_prefix("#");
     sweep_add_headline(out, mark, s);
     text_add(out, "\n");
-    for (int state = JOB_STATES - 1; state >= 0; state--) { /* failures first */
+    for (int word = JOB_WORDS - 1; word >= 0; word--) { /* failures first */
         AUTO(text) struct text indices = TEXT_INIT;
-        if (!add_indices(&indices, s, 1u << state))
+        if (!add_indices(&indices, s, (enum job_word)word))
             continue;
-        table_cell(&t, sweep_state_word((enum job_state)state));
+        table_cell(&t, job_word_name((enum job_word)word));
         table_cell(&t, indices.buf);
     }
     if (names_failures)
         add_failures(c, s, mark, &t);
     add_resubmission(s, &t);
+    auto_free char *resume = sweep_resume_command(s);
+    if (resume) {
+        table_cell(&t, "continue");
+        table_cell(&t, resume);
+    }
     table_draw(&t, screen, out);
 }
 

@@ -23,8 +23,8 @@ struct queue_call {
 
 static const char doc[] =
     "Lists running jobs with their GPUs, and waiting jobs with their reasons.\vThe states are "
-    "waiting or held (pending in JSON), preparing, starting, running, ending; completed, failed, "
-    "cancelled, timeout, oom, preempted, lost.";
+    "waiting, held, requeued or moving (pending in JSON), preparing, starting, running, paused, "
+    "ending; completed, failed, cancelled, timeout, oom, preempted, lost.";
 
 static int select_states(const struct option_row *row, const char *, struct err *)
 {
@@ -77,6 +77,7 @@ struct output {
     struct queue_summary sums;
     size_t count;            /* jobs so far */
     size_t commands_fetched; /* at most COMMANDS_MAX */
+    uint32_t states;         /* as the user named them; see filter_matches_state */
     bool older;
     bool active; /* only unfinished jobs are listed */
 };
@@ -140,6 +141,17 @@ static void sort_running_by_id(struct job_list *page)
         qsort(page->jobs + first, end - first, sizeof *page->jobs, by_id);
 }
 
+static void keep_matches(struct job_list *page, uint32_t states)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < page->count; i++)
+        if (filter_matches_state(states, &page->jobs[i]))
+            page->jobs[kept++] = page->jobs[i];
+        else
+            job_view_done(&page->jobs[i]);
+    page->count = kept;
+}
+
 static int add_page(struct output *o, struct client *c, const struct job_list *page)
 {
     int status = STATUS_OK;
@@ -167,6 +179,7 @@ static int read_pages(struct output *o, struct client *c, struct job_filter *f)
     for (int more = 1, steps = 0; more > 0 && status == STATUS_OK;) {
         struct job_list page = {};
         more = client_newest_jobs(c, f, &page, &e);
+        keep_matches(&page, o->states);
         if (f->by_start && o->session->screen.tty && !o->session->json)
             sort_running_by_id(&page);
         if (more > 0 && steps++ < NICE_STEPS_MAX)
@@ -205,6 +218,8 @@ static int print(const struct session *s, struct client *c, struct job_filter *f
     struct output o = {
         .session = s, .by = by, .sums = { .by_user = by == BY_USER }, .active = !f->states
     };
+    o.states = f->states;
+    f->states = filter_states_to_list(f->states);
     queue_table_init(&o.table, &s->screen);
     o.table.is_personal = own_jobs_have_own_queue(s);
     int status = read_pages(&o, c, f);

@@ -48,12 +48,11 @@ static bool starts_now(const json_t *offer)
 /* The job's remaining GPU time, if it runs for as long as the scheduler expects. */
 static double work_of(const struct job_view *v, int64_t now_wall_us)
 {
-    bool waits_for_release = v->hold && v->state == JOB_PENDING;
+    bool waits_for_release = (v->hold || v->paused) && v->state == JOB_PENDING;
     if (v->request.kind == REQUEST_NOTHING || waits_for_release)
         return 0;
     int64_t length_us = v->limit_us ? job_nominal_us(&v->facts) : UNLIMITED_JOB_US;
-    int64_t elapsed_us =
-        v->state == JOB_RUNNING ? now_wall_us - v->start_wall_us + v->earlier_run_us : 0;
+    int64_t elapsed_us = job_view_limit_used_us(v, now_wall_us);
     if (elapsed_us < length_us)
         length_us -= elapsed_us;
     double gpus = v->request.count * (v->request.kind == REQUEST_GPUS ? 1 : PART_OF_GPU);

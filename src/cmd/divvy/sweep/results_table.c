@@ -206,6 +206,9 @@ static void draw_errors(const struct sweep *s, const struct task_results *l, siz
 
 static void draw_next_step(const struct sweep *s, struct text *out)
 {
+    auto_free char *resume = sweep_resume_command(s);
+    if (resume)
+        text_addf(out, "To continue the paused tasks: %s\n", resume);
     bool held = sweep_add_failure_hold(out, s);
     bool incomplete = held || sweep_needs_rerun(s);
     text_add(out, held ? ".\n" : "");

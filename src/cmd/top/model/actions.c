@@ -27,9 +27,11 @@ static int check_row(const struct model *m, enum action a, const struct row *row
     if (!row->mine && !server_state_is_operator(&m->server))
         return err_set(e, -EACCES, "%s belongs to %s.", title.buf, row->cells[COLUMN_USER]);
     if (a == ACTION_RELEASE && !row->held)
-        return err_set(e, -EALREADY, "%s is not held.", title.buf);
+        return err_set(e, -EALREADY, "%s is not held%s.", title.buf,
+                       row->paused ? ", but paused; divvy resume continues it" : "");
     if ((a == ACTION_LOGS || a == ACTION_SHELL) && row->waiting)
-        return err_set(e, -EBUSY, "%s has not started.", title.buf);
+        return err_set(e, -EBUSY, "%s %s.", title.buf,
+                       row->has_started ? "is between two runs" : "has not started");
     return 0;
 }
 
@@ -57,8 +59,10 @@ int action_check(const struct model *m, enum action a, struct err *e)
     return err_set(e, -ENOENT, "It has ended, or the filter hides it.");
 }
 
-static void add_targets(const struct model *m, enum action a, bool waiting, struct targets *ret)
+/* Returns how many of the jobs have never started. */
+static uint64_t add_targets(const struct model *m, enum action a, bool waiting, struct targets *ret)
 {
+    uint64_t waiting_jobs = 0;
     for (size_t i = 0; i < m->rows.count; i++) {
         const struct row *row = &m->rows.items[i];
         if (row->waiting != waiting || !applies_to(m, a, row))
@@ -69,7 +73,9 @@ static void add_targets(const struct model *m, enum action a, bool waiting, stru
             (struct target){ row->array_id ? row->array_id : row->item.id, text_dup(row->indices) };
         ret->jobs += row->jobs;
         ret->has_started |= row->has_started;
+        waiting_jobs += row->has_started ? 0 : row->jobs;
     }
+    return waiting_jobs;
 }
 
 static void describe_row(const struct model *m, const struct row *row, struct targets *ret)
@@ -83,11 +89,11 @@ static void describe_row(const struct model *m, const struct row *row, struct ta
         text_addf(&loss, "These %u tasks have not started. They leave the queue.", row->jobs);
     } else if (!row->has_started) {
         text_add(&loss, "It has not started. It loses its position in the queue.");
-    } else if (!row->start_wall_us) {
+    } else if (!row->run_us) {
         text_add(&loss, "It is starting. Unsaved work is lost.");
     } else {
         text_add(&loss, "It has run for ");
-        short_add_duration(&loss, m->server.now.wall_us - row->start_wall_us);
+        short_add_duration(&loss, row->run_us);
         for (size_t i = 0, found = 0; i < m->tiles.count; i++)
             if (item_same(m->tiles.items[i].item, row->item))
                 text_addf(&loss, "%s%s", found++ ? ", " : " on ", m->tiles.items[i].address);
@@ -99,9 +105,9 @@ static void describe_row(const struct model *m, const struct row *row, struct ta
 
 void action_targets(const struct model *m, enum action a, struct targets *ret)
 {
-    add_targets(m, a, true, ret); /* first, so that none starts on a GPU that the others release */
-    uint64_t waiting = ret->jobs;
-    add_targets(m, a, false, ret);
+    /* Queued jobs are first, so that none starts on a GPU that the others release. */
+    uint64_t waiting = add_targets(m, a, true, ret);
+    waiting += add_targets(m, a, false, ret);
     if (ret->count == 1) {
         describe_row(m, rows_find(&m->rows, uses_marks(m, a) ? m->marks[0] : m->selected), ret);
         return;

@@ -19,7 +19,7 @@
 struct draft {
     struct row row;
     struct text cells[COLUMNS];
-    bool paused;
+    bool runs_again; /* the end of its allocation is not the end of its time */
 };
 
 struct builder {
@@ -75,7 +75,7 @@ void row_add_title(struct text *t, const struct row *row)
 static void draft_init(struct draft *d, enum item_kind kind, uint64_t id)
 {
     d->row = (struct row){ .item = { kind, id }, .jobs = 1, .load_percent = -1, .used_bytes = -1 };
-    d->paused = false;
+    d->runs_again = false;
     for (size_t i = 0; i < COLUMNS; i++)
         d->cells[i] = (struct text)TEXT_INIT;
 }
@@ -87,7 +87,7 @@ static void add_row(const struct builder *b, struct draft *d)
     int64_t now_wall_us = b->state->now.wall_us;
     if (d->row.start_wall_us)
         screen_add_timestamp(&d->cells[COLUMN_START], d->row.start_wall_us, now_wall_us);
-    if (d->row.until_wall_us)
+    if (d->row.until_wall_us && !d->cells[COLUMN_LEFT].len)
         short_add_duration(&d->cells[COLUMN_LEFT], d->row.until_wall_us - now_wall_us);
     for (size_t i = 0; i < COLUMNS; i++)
         d->row.cells[i] = text_take(&d->cells[i]);
@@ -135,7 +135,7 @@ static void add_idleness(const struct builder *b, struct draft *d, const struct 
     short_separate(where, "; ");
     if (u->idle < u->tiles) {
         text_addf(where, "%" PRId64 " of %" PRId64 " ", u->idle, u->tiles);
-    } else if (!d->paused) {
+    } else if (!d->row.paused) {
         text_clear(&d->cells[COLUMN_STATE]);
         text_add(&d->cells[COLUMN_STATE], "idle");
     }
@@ -157,7 +157,7 @@ static void add_usage(const struct builder *b, struct draft *d)
         if (!item_same(tile->item, d->row.item))
             continue;
         usage_add(&u, tile);
-        if (tile->until_wall_us &&
+        if (tile->until_wall_us && !d->runs_again &&
             (!d->row.until_wall_us || tile->until_wall_us < d->row.until_wall_us))
             d->row.until_wall_us = tile->until_wall_us;
         short_separate(load, "/");
@@ -222,6 +222,10 @@ static void add_job_place(struct text *t, const struct job_view *v)
         short_separate(t, "; ");
         text_add(t, v->state == JOB_PENDING ? job_reason_without_request(v) : v->reason);
     }
+    if (v->paused && !v->reason) {
+        short_separate(t, "; ");
+        text_add(t, "divvy resume continues it");
+    }
     if (v->service[0]) {
         short_separate(t, "; ");
         text_addf(t, "service %s", v->service);
@@ -238,13 +242,18 @@ static void add_job(const struct builder *b, const struct job_view *v)
         d.row.indices = v->indices ? text_dup(v->indices) : text_fmt("%u", v->array_index);
     d.row.jobs = v->array_tasks ? v->array_tasks : 1;
     d.row.waiting = v->state == JOB_PENDING;
-    d.row.has_started = !d.row.waiting && v->state != JOB_PREPARING;
+    d.row.has_started = !job_awaits_first_run(&v->facts);
     d.row.held = v->hold != JOB_HOLD_NONE;
-    d.paused = v->paused;
+    d.row.paused = v->paused;
+    d.runs_again = v->runs_again;
+    d.row.run_us = job_view_run_us(v, b->state->now.wall_us);
     d.row.mine = v->uid == b->state->uid;
     d.row.replica = v->service[0];
     d.row.start_wall_us = d.row.waiting ? v->expected_start_wall_us : v->start_wall_us;
     d.row.until_wall_us = job_limit_end_wall_us(v);
+    if (v->limit_us && d.row.has_started && !d.row.until_wall_us) /* its clock is stopped */
+        short_add_duration(&d.cells[COLUMN_LEFT],
+                           v->limit_us - job_view_limit_used_us(v, b->state->now.wall_us));
     if (d.row.item.server)
         text_addf(&d.cells[COLUMN_ID], "%s:", json_get_text_or_empty(v->json, "nodes"));
     job_view_add_id(&d.cells[COLUMN_ID], v);

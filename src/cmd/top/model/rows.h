@@ -32,10 +32,11 @@ struct row {
     uint64_t array_id; /* 0: not part of an array */
     char *indices;     /* of the array tasks that it stands for; NULL: not part of an array */
     uint32_t jobs;     /* above 1 for a folded array */
-    bool waiting, held, mine, replica;
-    bool has_started; /* divvyd has launched the job; one that is being prepared has not */
+    bool waiting, held, paused, mine, replica;
+    bool has_started; /* divvyd has launched the job once; it may be `waiting` for its next run */
     bool idle;        /* at least one of its allocations is */
     int64_t start_wall_us, until_wall_us; /* the start may be an expected one; 0: unknown */
+    int64_t run_us;                       /* of all its runs */
     int64_t load_percent, used_bytes;     /* mean and sum over its allocations; -1: unknown */
     size_t position;                      /* in the default order */
     char *cells[COLUMNS];                 /* never NULL */

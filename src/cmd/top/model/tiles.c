@@ -127,6 +127,7 @@ static struct tile *add_held(const struct division *d, const struct holder *h, j
     tile->idle_since_wall_us = member_number(hold, "idle_since_wall_us", 0);
     if (d->state->now.wall_us - tile->idle_since_wall_us < USAGE_IDLE_AFTER_US)
         tile->idle_since_wall_us = 0;
+    tile->paused = json_is_true(json_object_get(hold, "paused"));
     tile->idle_end_wall_us = member_number(hold, "idle_end_wall_us", 0);
     tile->mine = h->user[0] && text_same(h->user, server_state_viewer(d->state));
     if (h->kind == HOLDER_JOB) {

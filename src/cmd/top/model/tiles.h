@@ -46,7 +46,7 @@ struct tile {
     struct item item;
     uint64_t array_id; /* if the item is an array task; otherwise 0 */
     uint32_t array_index;
-    bool mine;
+    bool mine, paused;
     char who[USER_NAME_SIZE];        /* the holder's user; otherwise a state, such as "free" */
     char what[256];                  /* the holder's name, or a reason */
     const char *tag;                 /* static: "lease", "pod", "service", "VM" and so on, or "" */

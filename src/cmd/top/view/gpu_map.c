@@ -49,11 +49,19 @@ static struct geometry geometry_for(const struct server_state *s, int width)
     return g;
 }
 
+/* Why a held tile has no load to show, or NULL. */
+static const char *rest_word(const struct tile *tile)
+{
+    if (tile->paused)
+        return "paused";
+    return tile->idle_since_wall_us ? "idle" : NULL;
+}
+
 static unsigned style_of(const struct tile *tile)
 {
     switch (tile->kind) {
     case TILE_HELD:
-        return tile->idle_since_wall_us ? STYLE_IDLE : tile->mine ? STYLE_YOURS : STYLE_IN_USE;
+        return rest_word(tile) ? STYLE_IDLE : tile->mine ? STYLE_YOURS : STYLE_IN_USE;
     case TILE_FREE:
         return STYLE_GOOD;
     case TILE_FAILED:
@@ -70,20 +78,21 @@ enum note { NOTE_TAG = 1, NOTE_USE = 2, NOTE_TIME = 4 };
 /* The right-hand part of a held tile: "service 87% 1h39m". */
 static void add_notes(struct text *t, const struct tile *tile, unsigned notes, int64_t now_wall_us)
 {
+    const char *rest = rest_word(tile);
     if (notes & NOTE_TAG && tile->who[0])
         text_add(t, tile->tag);
-    if (notes & NOTE_USE && (tile->idle_since_wall_us || tile->load_percent >= 0)) {
+    if (notes & NOTE_USE && (rest || tile->load_percent >= 0)) {
         short_separate(t, " ");
-        if (tile->idle_since_wall_us)
-            text_add(t, "idle");
+        if (rest)
+            text_add(t, rest);
         else
             text_addf(t, "%s%" PRId64 "%%", tile->load_joint ? "MPS " : "", tile->load_percent);
     }
     if (notes & NOTE_TIME && tile->until_wall_us) {
         /* "idle 2h" would read as the time that it has been idle. */
-        short_separate(t, tile->idle_since_wall_us ? ", " : " ");
+        short_separate(t, rest ? ", " : " ");
         short_add_duration(t, tile->until_wall_us - now_wall_us);
-        text_add(t, tile->idle_since_wall_us ? " left" : "");
+        text_add(t, rest ? " left" : "");
     }
 }
 
@@ -103,11 +112,14 @@ static void draw_held(const struct box *b, const struct tile *tile, unsigned wan
         if (notes.len && space >= who_width + name_width)
             break;
     }
-    if (!notes.len && tile->idle_since_wall_us && wanted & NOTE_USE && b->width >= 6) {
+    const char *rest = wanted & NOTE_USE ? rest_word(tile) : NULL;
+    int rest_width = rest ? canvas_text_width(rest) : 0;
+    if (!notes.len && rest && b->width >= rest_width + 2) {
         /* This state must not depend on colour, so the user's name gives way: "gra…idle". */
         auto_free char *cut = text_fmt("%s  ", who);
-        (void)canvas_put(b->canvas, b->x, b->y, b->width - 4, b->style | STYLE_STRONG, cut);
-        (void)canvas_put_right(b->canvas, b->x + b->width, b->y, b->style, "idle");
+        (void)canvas_put(b->canvas, b->x, b->y, b->width - rest_width, b->style | STYLE_STRONG,
+                         cut);
+        (void)canvas_put_right(b->canvas, b->x + b->width, b->y, b->style, rest);
         return;
     }
     int x = canvas_put(b->canvas, b->x, b->y, space, b->style | STYLE_STRONG, who) + 1;
@@ -178,7 +190,7 @@ static void draw_held_details(const struct box *b, const struct tile *tile, int6
 {
     AUTO(text) struct text notes = TEXT_INIT, t = TEXT_INIT;
     add_notes(&notes, tile, NOTE_USE | NOTE_TIME, now_wall_us);
-    if (tile->until_wall_us && !tile->idle_since_wall_us && b->width >= 40)
+    if (tile->until_wall_us && !rest_word(tile) && b->width >= 40)
         text_add(&notes, " left");
     if ((int)notes.len > b->width) {
         text_clear(&notes);

@@ -181,8 +181,15 @@ static void add_queue(struct phrases *p, const struct model *m)
     int64_t running = 0;
     for (int state = JOB_PREPARING; state <= JOB_ENDING; state++)
         running += member_number(jobs, job_state_name((enum job_state)state), 0);
-    add_count(p, RUNNING, (uint64_t)running, "running");
-    add_count(p, WAITING, (uint64_t)member_number(jobs, "pending", 0), "waiting");
+    const json_t *status = m->server.json[RESOURCE_STATUS];
+    int64_t paused = member_number(status, "jobs_suspended", 0);
+    int64_t between_runs = member_number(status, "jobs_between_runs", 0);
+    add_count(p, RUNNING, (uint64_t)(running - paused), "running");
+    add_count(p, WAITING, (uint64_t)(member_number(jobs, "pending", 0) - between_runs), "waiting");
+    if (paused)
+        add_count(p, WAITING, (uint64_t)paused, "paused");
+    if (between_runs)
+        add_count(p, WAITING, (uint64_t)between_runs, "between runs");
 }
 
 static void list_service_trouble(struct listing *l, const struct model *m)
@@ -264,24 +271,34 @@ void summary_draw_server(const struct model *m, struct canvas *c)
 
 static void add_own_jobs(struct phrases *p, const struct model *m)
 {
-    uint64_t running = 0, waiting = 0;
+    uint64_t running = 0, paused = 0, waiting = 0, between_runs = 0;
     const struct row *next = NULL;
     for (size_t i = 0; i < m->rows.count; i++) {
         const struct row *row = &m->rows.items[i];
         if (!row->mine || row->item.kind != ITEM_JOB)
             continue;
-        *(row->waiting ? &waiting : &running) += row->jobs;
+        between_runs += row->waiting && row->has_started;
+        if (row->paused)
+            paused++;
+        else
+            *(row->waiting && !row->has_started ? &waiting : &running) += row->jobs;
         if (row->waiting && row->start_wall_us &&
             (!next || row->start_wall_us < next->start_wall_us))
             next = row;
     }
-    waiting = (uint64_t)member_number(m->server.json[RESOURCE_MINE], "total", (int64_t)waiting);
-    if (!running && !waiting)
+    uint64_t pending = (uint64_t)member_number(m->server.json[RESOURCE_MINE], "total", 0);
+    if (pending > between_runs)
+        waiting = pending - between_runs;
+    if (!running && !paused && !waiting)
         return;
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, "Yours: ");
     short_add_count(&t, running);
     text_add(&t, " running, ");
+    if (paused) {
+        short_add_count(&t, paused);
+        text_add(&t, " paused, ");
+    }
     short_add_count(&t, waiting);
     text_add(&t, " waiting");
     phrases_add(p, WAITING, STYLE_ACCENT, t.buf, NULL);

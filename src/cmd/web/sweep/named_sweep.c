@@ -143,7 +143,7 @@ static bool is_unchanged(const struct sweep_task *now, const struct sweep_task *
         return false;
     if (now->run_id != before->run_id || now->runs != before->runs)
         return false;
-    return now->state == before->state && now->held == before->held;
+    return now->word == before->word && now->held == before->held;
 }
 
 /* Fills `ret` with the results of `earlier` that are still right, by the IDs of their tasks. */

@@ -29,6 +29,9 @@ void sweep_json_put_summary(json_t *out, const struct named_sweep *s)
     json_put_text(out, "name", s->sweep.name);
     json_put_u64(out, "tasks", s->sweep.count);
     sweep_put_state(out, &s->sweep);
+    struct word_counts counts = sweep_count_words(&s->sweep);
+    json_put(out, "words", word_counts_to_json(&counts));
+    json_put_text(out, "state_word", sweep_state_word(&s->sweep));
 }
 
 static void put_progress(json_t *out, const struct sweep *s)
@@ -38,11 +41,8 @@ static void put_progress(json_t *out, const struct sweep *s)
         ended += job_state_ended(task->state);
         held += task->held;
         held_by_limit += task->held_by_limit;
-        startable += task->state == JOB_PENDING && !task->held;
+        startable += task->word == JOB_WORD_WAITING;
     }
-    enum job_state state = sweep_state(s);
-    json_put_text(out, "state_word",
-                  state == JOB_PENDING && !startable ? "held" : sweep_state_word(state));
     json_put_u64(out, "ended", ended);
     json_put_u64(out, "held", held);
     json_put_u64(out, "held_by_limit", held_by_limit);

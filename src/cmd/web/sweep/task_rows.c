@@ -58,7 +58,7 @@ static const char *match_term(const struct task_result *r, const char *terms)
 
 static bool matches(const struct task_result *r, const struct task_query *q)
 {
-    if (q->state && !text_same(q->state, job_state_name(r->state)))
+    if (q->state && !text_same(q->state, r->state_word))
         return false;
     const char *rest = q->match ? q->match : "";
     while (rest && *rest)

@@ -13,7 +13,7 @@
 
 /* Each text may be NULL. */
 struct task_query {
-    const char *state; /* its name in the API */
+    const char *state; /* as in core/job/state_words.h */
     /*
      * Words that must all occur in the task's label, name, values, last line or cause, in any case.
      * NAME=VALUE selects exactly that value of a parameter, which may contain spaces.

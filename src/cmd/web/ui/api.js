@@ -83,7 +83,7 @@ export async function checkChanges() {
   }
 }
 
-export const ACTIVE = 'running,starting,preparing,ending';
+export const ACTIVE = 'started';
 
 /** @type {(query: Values) => Promise<JobList>} */
 export const readJobs = (query) =>

@@ -21,10 +21,11 @@ function describe(cell, hold) {
   const [first, second] = hold.service ? [hold.service, hold.user] : [hold.user, hold.name];
   const title = first || second || kind || t('legend.used');
   const load = utilization(cell.load, cell.joint);
-  const activity = cell.state === 'idle' ? t('idle.for', { time: duration(idleTime(hold)) }) : load;
+  const use = cell.state === 'idle' ? t('idle.for', { time: duration(idleTime(hold)) }) : load;
+  const activity = hold.paused ? t('state.paused') : use;
   const end = hold.limit_end_wall_us || hold.until_wall_us;
   const until = end ? t('until', { time: time(end) }) : '';
-  const order = cell.state === 'idle' ? [activity, until] : [until, activity];
+  const order = cell.state === 'idle' || hold.paused ? [activity, until] : [until, activity];
   const memory = cell.used ? t('map.memory', { size: size(cell.used) }) : '';
   return { title, name: (first && second) || '', facts: [kind === title ? '' : kind, ...order, cell.size, memory] };
 }

@@ -1,7 +1,8 @@
 // Cancel, hold and release. A request reaches only jobs that are still in the state that the user saw.
 import { call } from './api.js';
 import { byId, h, patch } from './dom.js';
-import { duration, jobLabel, now } from './format.js';
+import { duration, jobLabel } from './format.js';
+import { runTime } from './job_table.js';
 import { join, t } from './words.js';
 
 /**
@@ -14,6 +15,7 @@ import { join, t } from './words.js';
  * @property {string} label such as "#41_7"
  * @property {string} question of the dialog for cancelling
  * @property {boolean} waits something can be held
+ * @property {boolean} [started] it is one job that has started, which a hold must name
  * @property {boolean} held something is held
  * @property {boolean} [heldByOperator] only operators can release it
  * @property {boolean} [ending] it is too late to cancel
@@ -34,8 +36,9 @@ export function announce(text) {
 }
 
 /** @type {(action: string, subject: Subject) => Promise<void>} */
-async function send(action, { id, tasks, path, label, loss }) {
-  const condition = action === 'cancel' ? { waiting_only: !loss } : { skip_unsuitable: true };
+async function send(action, { id, tasks, path, label, loss, started }) {
+  const named = started && action === 'hold';
+  const condition = action === 'cancel' ? { waiting_only: !loss } : { skip_unsuitable: !named };
   try {
     const { jobs, note, refused } = await call(path?.(action) ?? `v1/jobs/${id}/${action}`, { ...tasks, ...condition });
     const outcome = t(jobs?.length === 0 ? `${action}.nothing` : `${action}.done`, { job: label });
@@ -117,7 +120,8 @@ function jobSubject(job) {
   const { array, name, user } = job;
   const label = jobLabel(job);
   const queued = ['pending', 'preparing'].includes(job.state);
-  const ran = duration(now() - (job.start_wall_us ?? now()));
+  const started = !queued || !!job.has_run;
+  const ran = duration(runTime(job));
   // An array has the ID of its first task, so one task must be named by its index.
   const indices = (array?.tasks ?? 1) > 1 ? array?.indices : String(array?.index ?? 0);
   return {
@@ -126,10 +130,11 @@ function jobSubject(job) {
     label,
     question: t('cancel.question', { job: label, name, user }),
     waits: (queued || !!job.runs_again) && !job.hold,
+    started,
     held: !!job.hold,
     heldByOperator: job.hold === 'operator',
     ending: job.state === 'ending' && !job.runs_again,
-    loss: !queued && t('cancel.running', { ran, where: join(job.addresses ?? [], t('list')) }),
+    loss: started && t('cancel.running', { ran, where: join(job.addresses ?? [], t('list')) }),
   };
 }
 

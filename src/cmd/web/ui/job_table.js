@@ -17,20 +17,19 @@ export const stateBadge = ({ state, state_word: word = state }) => badge(t(`stat
 
 /**
  * The states that a sweep's tasks are in, in the terminal's order: failures first.
- * @param {{ counts?: Record<string, number> }} sweep
+ * @param {{ words?: Record<string, number> }} sweep
  */
-export const stateCounts = ({ counts = {} }) =>
-  Object.entries(counts)
-    .filter(([, n]) => n)
+export const stateCounts = ({ words = {} }) =>
+  Object.entries(words)
     .reverse()
     .map(([state, n]) => {
-      const word = t(`state.${state === 'pending' ? 'waiting' : state}`).toLowerCase();
+      const word = t(`state.${state}`).toLowerCase();
       return { state, n, tone: toneOf(state), text: t('sweep.count', { n, state: word }) };
     });
 
 /**
  * "1 failed, 199 completed"
- * @type {(sweep: { counts?: Record<string, number> }) => Child}
+ * @type {(sweep: { words?: Record<string, number> }) => Child}
  */
 export const countsText = (sweep) =>
   stateCounts(sweep).map(({ text, tone }, i) => [i > 0 && t('comma'), h(tone === 'fault' ? 'b.bad' : 'span', text)]);
@@ -45,17 +44,24 @@ export const sweepOfRow = ({ sweep }) => (sweep && (sweep.tasks ?? 0) > 1 ? swee
  * The end of the time limit, or the earlier time from which the job can be stopped for a reservation.
  * @type {(job: Job, inventory: Maybe<Inventory>) => number | undefined}
  */
-export function endOfJob({ id, limit_end_wall_us: limit }, inventory) {
-  const held = inventory?.jobs[id]?.until_wall_us;
+export function endOfJob({ id, limit_end_wall_us: limit, runs_again: again }, inventory) {
+  const held = again ? undefined : inventory?.jobs[id]?.until_wall_us;
   return limit && held ? Math.min(limit, held) : limit || held;
 }
+
+/**
+ * In all its runs.
+ * @param {Job} job
+ */
+export const runTime = ({ run_us: ran = 0, run_since_wall_us: since }) => (since ? now() - since : ran);
 
 /** @param {Job} job */
 export const fullName = ({ name, params = {}, arguments: args }) =>
   [name, ...(args ? [args] : Object.entries(params).map(([key, value]) => `${key}=${value}`))].join(' ');
 
 /** @param {Job} job a row of a list of waiting jobs */
-export const waitingTasks = (job) => job.sweep?.counts?.pending ?? job.array?.tasks ?? 1;
+export const waitingTasks = ({ sweep, array }) =>
+  sweep?.words ? (sweep.words.waiting ?? 0) + (sweep.words.held ?? 0) : (array?.tasks ?? 1);
 
 /** @param {Job} job */
 export const rowAddress = (job) => `#/job/${sweepOfRow(job)?.id ?? jobLabel(job).slice(1)}`;
@@ -95,19 +101,21 @@ export function activeJobs(label, jobs, inventory, withUser = false) {
   const cells = allCells(inventory);
   const firsts = jobs.filter(({ sweep }, i) => !sweep || jobs.findIndex((other) => other.sweep?.id === sweep.id) === i);
   const rows = firsts.map((job) => {
-    const pending = job.state === 'pending';
     const started = job.sweep?.started ?? [job.id];
+    const waits = job.state === 'pending' && !job.has_run;
+    const pending = waits || (job.state === 'pending' && !job.sweep?.started?.length);
     const own = cells.filter((cell) => started.includes(cell.hold?.job ?? 0));
     const end = sweepOfRow(job) ? null : endOfJob(job, inventory);
+    const isOffGpu = job.state === 'pending' || (job.paused && !job.addresses?.length);
     const at = time(pending ? job.expected_start_wall_us : end);
     return [
       title(job),
       ...(withUser ? [userLink(job.user)] : []),
-      stateBadge(job),
+      stateBadge({ ...job, state_word: (!waits && sweepOfRow(job)?.state_word) || job.state_word }),
       request(job),
       at && t(pending ? 'starts.by' : 'until', { time: at }),
       idleBadge(own) || (!sweepOfRow(job) && load(job, inventory)),
-      h('span.muted', pending ? withJobLinks(reason(job)) : placement(job, started.length > 1)),
+      h('span.muted', isOffGpu ? withJobLinks(reason(job)) : placement(job, started.length > 1)),
     ];
   });
   const columns = ['state.tight', 'request.wide.tight', 'time.tight', 'load.wide.tight', 'where.wide'];
@@ -122,7 +130,7 @@ export function finishedJobs(label, jobs, withUser = false) {
   const rows = jobs.map((job) => {
     const sweep = sweepOfRow(job);
     const details = [
-      job.start_wall_us && duration((job.end_wall_us ?? now()) - job.start_wall_us),
+      runTime(job) > 0 && duration(runTime(job)),
       utilization(job.gpu_load_percent, job.gpu_load_joint),
       size(job.gpu_mem_peak_bytes),
       h('span.muted', withJobLinks(reason(job))),

@@ -22,15 +22,15 @@
 static void states_are_those_that_programs_wait_for(void **state)
 {
     (void)state;
-    assert_string_equal(slurm_state(JOB_PENDING), "PENDING");
-    assert_string_equal(slurm_state(JOB_PREPARING),
+    assert_string_equal(slurm_state(&(struct job_view){}, JOB_PENDING), "PENDING");
+    assert_string_equal(slurm_state(&(struct job_view){}, JOB_PREPARING),
                         "PENDING"); /* submitit treats any unknown state as finished */
-    assert_string_equal(slurm_state(JOB_STARTING), "PENDING");
-    assert_string_equal(slurm_state(JOB_ENDING), "COMPLETING");
-    assert_string_equal(slurm_state(JOB_OOM), "OUT_OF_MEMORY");
-    assert_string_equal(slurm_state_short(JOB_RUNNING), "R");
-    assert_string_equal(slurm_state_short(JOB_CANCELLED), "CA");
-    assert_string_equal(slurm_state_short(JOB_LOST), "NF");
+    assert_string_equal(slurm_state(&(struct job_view){}, JOB_STARTING), "PENDING");
+    assert_string_equal(slurm_state(&(struct job_view){}, JOB_ENDING), "COMPLETING");
+    assert_string_equal(slurm_state(&(struct job_view){}, JOB_OOM), "OUT_OF_MEMORY");
+    assert_string_equal(slurm_state_short(&(struct job_view){}, JOB_RUNNING), "R");
+    assert_string_equal(slurm_state_short(&(struct job_view){}, JOB_CANCELLED), "CA");
+    assert_string_equal(slurm_state_short(&(struct job_view){}, JOB_LOST), "NF");
 }
 
 static void states_are_read_in_both_forms(void **state)
@@ -40,8 +40,12 @@ static void states_are_read_in_both_forms(void **state)
     assert_int_equal(slurm_states_parse("TO,failed,CA", &states, NULL), 0);
     assert_int_equal(states, 1u << JOB_TIMEOUT | 1u << JOB_FAILED | 1u << JOB_CANCELLED);
     assert_int_equal(slurm_states_parse("all", &states, NULL), 0);
-    assert_int_equal(states, (1u << JOB_STATES) - 1);
+    const struct job_view paused = { .paused = true };
+    uint32_t suspended = slurm_state_bit(&paused, JOB_RUNNING);
+    assert_int_equal(states, ((1u << JOB_STATES) - 1) | suspended);
     assert_int_equal(slurm_states_parse("SUSPENDED", &states, NULL), 0);
+    assert_int_equal(states, suspended);
+    assert_int_equal(slurm_states_parse("STOPPED", &states, NULL), 0);
     assert_int_equal(states & ((1u << JOB_STATES) - 1), 0);
     assert_int_not_equal(states, 0); /* 0 would select every state */
     assert_int_equal(slurm_states_parse("R,running late", &states, NULL), -EINVAL);

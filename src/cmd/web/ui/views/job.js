@@ -5,7 +5,7 @@ import { changesOf, duration, gpusOf, jobLabel, now, request, size, taskLabel, t
 import { allCells, idleTime } from '../gpu_cells.js';
 import { actionButtons } from '../job_actions.js';
 import { firstStream, followLog } from '../job_log.js';
-import { endOfJob, fullName, stateBadge } from '../job_table.js';
+import { endOfJob, fullName, runTime, stateBadge } from '../job_table.js';
 import { loadChart } from '../load_charts.js';
 import { reasons, worded } from '../reasons.js';
 import { answer, chosen, command, facts, jobLink, table, tabs, userLink, withJobLinks } from '../widgets.js';
@@ -46,7 +46,8 @@ async function pendingParts(job) {
     answers: [
       !late && answer(t('column.expected'), time(start) || t('start.unknown'), estimate, start ? 'own' : ''),
       why.position && answer(t('job.position'), t('job.position.value', { n: why.position })),
-      answer(t('job.waited'), duration(now() - (job.submit_wall_us ?? now()))),
+      job.has_run && answer(t('column.ran'), duration(runTime(job))),
+      answer(t('job.waited'), duration(now() - (job.submit_wall_us ?? now()) - runTime(job))),
     ],
     main: [
       h('h2', t('job.why')),
@@ -125,7 +126,7 @@ async function startedParts(job, diagnosis) {
     active ? readInventory() : null,
   ]);
   const cells = inventory ? allCells(inventory).filter((cell) => cell.hold?.job === job.id) : [];
-  const ran = job.start_wall_us && duration(((!active && job.end_wall_us) || now()) - job.start_wall_us);
+  const ran = (job.start_wall_us || job.has_run) && duration(runTime(job));
   const end = endOfJob(job, inventory);
   const { gpu_load_percent: mean, gpu_mem_peak_bytes: peak } = job.exit ?? {};
   const why = reasonList(reasons(job));
@@ -138,6 +139,7 @@ async function startedParts(job, diagnosis) {
       peak != null && answer(t('column.peak'), size(peak)),
     ],
     main: [
+      job.paused && !why && h('p.muted', t('job.resume'), ' ', command(`divvy resume ${jobLabel(job).slice(1)}`)),
       idleWarning(cells) || (why && [h('h2', t('column.reason')), why]),
       causes(job, diagnosis),
       ran && charts(job, load),

@@ -44,9 +44,9 @@ export async function overview(_, me) {
     readInventory(),
     readShares(),
     readServices(),
-    readJobs({ state: 'pending', limit: 8 }),
+    readJobs({ state: 'waiting', limit: 8 }),
     readJobs({ state: ACTIVE, user: me.user, limit: 4 }),
-    readJobs({ state: 'pending', user: me.user, limit: 4 }),
+    readJobs({ state: 'waiting', user: me.user, limit: 4 }),
   ]);
   const more = pending.total - pending.jobs.reduce((sum, job) => sum + waitingTasks(job), 0);
   const own = [...ownRunning.jobs, ...ownPending.jobs];

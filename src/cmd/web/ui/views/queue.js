@@ -23,7 +23,7 @@ const searchAddress = (match) =>
  * @type {(match: Maybe<string>, after: Maybe<string>) => Promise<JobList & { after?: Maybe<string> }>}
  */
 async function readWaiting(match, after) {
-  const list = await readJobs({ match, after, state: 'pending', limit: PAGE_ROWS });
+  const list = await readJobs({ match, after, state: 'waiting', limit: PAGE_ROWS });
   return after && !list.jobs.length ? readWaiting(match, null) : { ...list, after };
 }
 

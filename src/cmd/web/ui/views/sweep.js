@@ -97,6 +97,10 @@ function failures({ causes, can_rerun: rerun, held_by_limit: held, id }) {
 }
 
 /** @param {Sweep} sweep */
+const paused = ({ words, id }) =>
+  words.paused > 0 && h('p.muted', t('sweep.resume'), ' ', command(`divvy resume ${id} --sweep`));
+
+/** @param {Sweep} sweep */
 const waiting = ({ waiting: task }) =>
   task && reason(task) && [h('h2', t('sweep.why')), h('ul.reasons', h('li', withJobLinks(reason(task))))];
 
@@ -128,7 +132,7 @@ export async function sweepView({ id: label, query }, me) {
   /** @type {Address} */
   const address = (changes) => url(`#/job/${label}`, { ...Object.fromEntries(query), page: null, ...changes });
   const start = time(sweep.waiting?.expected_start_wall_us);
-  const notes = [...failures(sweep), waiting(sweep)].filter(Boolean);
+  const notes = [...failures(sweep), paused(sweep), waiting(sweep)].filter(Boolean);
   const body = [
     h(
       'div.heading',

@@ -29,7 +29,7 @@ export async function userView({ id, query }, me) {
   /** @type {[JobList, JobList, JobList, Usage, FairShares, Inventory]} */
   const [running, pending, history, usage, shares, inventory] = await Promise.all([
     readJobs({ user, state: ACTIVE, limit: 100 }),
-    readJobs({ user, state: 'pending', limit: 50 }),
+    readJobs({ user, state: 'waiting', limit: 50 }),
     read(url('history', { user, order: 'newest', brief: 'true', sweeps: 'true', limit: 20 }), ['jobs']),
     read(url('usage', { user, ...monthRange(month) }), []),
     read('shares', ['jobs']),
