@@ -5,6 +5,9 @@
  * jobs move, and only when the rule says so. Every member of a claim starts as soon as the last stop
  * has ended. No quota is ever exceeded, no move delays a reservation, and every job ends.
  *
+ * Owners pause, resume and requeue jobs that have started, also in a move. A paused job neither moves
+ * nor starts.
+ *
  *     DIVVY_TEST_SEED=N model_moves    repeats a run
  */
 #include "lib/moving_server.h"
@@ -21,10 +24,11 @@ static struct sched_policy policy;
 static struct limits user_limits;
 static struct sched_maintenance maintenance;
 static int64_t due_us[JOBS + 1]; /* the end of its work, or of its stop */
+static bool paused[JOBS + 1];    /* without a GPU it is IS_ABSENT, as divvyd dequeues it */
 static uint64_t submitted, seed;
 static struct promises planned; /* when the claim was made */
 static struct {
-    uint64_t up, down, several;
+    uint64_t up, down, several, paused_in_move, passed_over;
 } seen;
 
 #define CHECK(condition)                                                                           \
@@ -124,6 +128,7 @@ static void check_new_claim(const struct move_claim *c)
         CHECK(m->moves == (m->job_id != c->for_job));
         if (!m->moves)
             continue;
+        CHECK(!paused[m->job_id]);
         CHECK(j->job.resumable && j->job.request.kind == REQUEST_BY_SIZE);
         CHECK(m->from.items[0].kind == ALLOCATION_SLICE);
         CHECK(m->place.items[0].kind == ALLOCATION_SLICE);
@@ -175,6 +180,12 @@ static void ask_about_jobs(void)
     CHECK(before.mem_bytes == after.mem_bytes && before.cpu_milli == after.cpu_milli);
 }
 
+static bool may_stop(uint64_t id, void *)
+{
+    seen.passed_over += paused[id];
+    return !paused[id];
+}
+
 static void checked_turn(void)
 {
     uint64_t ids[JOBS], least_ppm[JOBS];
@@ -188,7 +199,7 @@ static void checked_turn(void)
         check_promises(&planned);
     check_resources();
     const struct promises last = promises_of(queue);
-    if (!sched_plan_moves(queue, &inv, now, NULL))
+    if (!sched_plan_moves(queue, &inv, now, &(struct move_hooks){ .may_stop = may_stop }))
         return;
     planned = last;
     check_new_claim(sched_move_claim(queue));
@@ -231,10 +242,45 @@ static void end_due_jobs(struct dice *d, enum moving_state *ret_states)
         bool is_due = holds_gpus(id) && due_us[id] <= now.boot_us;
         bool is_cancelled = sched_move_member(queue, id) && dice_below(d, 30) == 0;
         if (is_cancelled || (is_due && jobs[id].state == IS_RUNNING))
-            remove_job(id);
+            remove_job(id); /* A paused one has reached its limit, and is retried on its resume. */
         else if (is_due)
             finish_stop(id);
         ret_states[id] = jobs[id].state;
+    }
+}
+
+static void resume(uint64_t id)
+{
+    paused[id] = false;
+    if (jobs[id].state != IS_ABSENT)
+        return;
+    jobs[id].state = IS_PENDING;
+    jobs[id].job.earlier_run_us = 0;
+    sched_add(queue, &jobs[id].job);
+}
+
+/* It comes back with its whole time limit, as after a retry. */
+static void requeue(uint64_t id)
+{
+    remove_job(id);
+    if (!paused[id])
+        resume(id);
+}
+
+static void apply_verbs(struct dice *d, enum moving_state *states)
+{
+    for (uint64_t id = 1; id <= submitted; id++) {
+        bool is_moving = sched_move_member(queue, id) && jobs[id].moves;
+        if (paused[id] && (submitted == JOBS || dice_below(d, 8) == 0)) {
+            resume(id);
+        } else if ((is_moving || jobs[id].state == IS_RUNNING) && submitted < JOBS &&
+                   dice_below(d, is_moving ? 10 : 60) == 0) {
+            paused[id] = dice_bool(d);
+            seen.paused_in_move += paused[id] && is_moving;
+            if (is_moving || !paused[id] || dice_bool(d))
+                requeue(id);
+        }
+        states[id] = jobs[id].state;
     }
 }
 
@@ -243,6 +289,7 @@ static void run(void)
     struct dice d = { .state = seed };
     roll_server(&d);
     submitted = 0;
+    memset(paused, 0, sizeof paused);
     for (int64_t at_us, arrival_us = now.boot_us;
          (at_us = next_event_us(arrival_us)) < INT64_MAX;) {
         enum moving_state before[JOBS + 1] = { IS_ABSENT };
@@ -254,6 +301,7 @@ static void run(void)
             uint64_t most_s = dice_below(&d, 3) ? 14400 / inv.gpu_count / 2 : 20;
             arrival_us += (int64_t)(1 + dice_below(&d, most_s)) * CLOCK_SECOND;
         }
+        apply_verbs(&d, before);
         if (sched_move_claim(queue) && dice_below(&d, 4) == 0)
             restart_queue(new_queue);
         checked_turn();
@@ -274,6 +322,7 @@ static void moves_keep_every_promise(void **state)
     for (seed = first; seed < first + (uint64_t)dice_cases(STREAMS); seed++)
         run();
     assert_true(seen.up && seen.down && seen.several); /* otherwise the streams prove nothing */
+    assert_true(seen.paused_in_move && seen.passed_over);
 }
 
 int main(void)

@@ -131,6 +131,22 @@ def test_a_job_that_was_to_end_with_its_booking_still_has_no_time_of_its_own(box
     assert facts["default_limit"] and "ends_with_booking" not in facts
 
 
+def test_a_job_that_was_requeued_has_run(box, lib):
+    with contextlib.closing(sqlite3.connect(lib / "divvy.db")) as db, db:
+        db.execute("CREATE TEMP TABLE run AS SELECT * FROM attempts WHERE started_wall_us > 0 LIMIT 1")
+        for attempt, seconds in (1, 70), (2, 5):
+            db.execute(
+                "UPDATE run SET job_id = 12, attempt = ?, outcome = NULL, ended_wall_us = started_wall_us + ?",
+                [attempt, seconds * 10**6],
+            )
+            db.execute("INSERT INTO attempts SELECT * FROM run")
+        db.execute("UPDATE jobs SET attempt = 2 WHERE id = 12")
+    jobs = box.divvy.start().json("queue", "--all")["jobs"]
+    assert [(job["id"], job["past_run_us"]) for job in jobs if job.get("has_run")] == [(12, 75 * 10**6)]
+    box.divvy.run("cancel", "--waiting")
+    assert box.divvy.show(12)["state"] == "pending"
+
+
 def test_its_copy_is_recognized_as_a_backup_on_a_new_disk(box, lib):
     last = max(job["id"] for job in box.divvy.start().json("queue", "--all")["jobs"])
     box.divvy.stop()

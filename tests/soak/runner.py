@@ -11,14 +11,15 @@ from random import Random
 
 import harness
 
-from . import backups, faults, invariants, policy, sweeps, workload
+from . import backups, between_runs, faults, invariants, policy, sweeps, workload
 from .deployment import Aborted, Deployment
 from .workload import Step
 
 # An operator who did these without a break would leave no GPU to the others.
 SECONDS_BETWEEN = {"maintenance": 12, "layout_change": 5, "whole_gpu_job": 3, "whole_gpu_instead_of_share": 20,
                    "yielding_services": 15, "routed_services": 10, "competing_guarantees": 10, "backup": 10,
-                   "yielding_replica": 30, **policy.SECONDS_BETWEEN, **sweeps.SECONDS_BETWEEN}
+                   "yielding_replica": 30, **between_runs.SECONDS_BETWEEN, **policy.SECONDS_BETWEEN,
+                   **sweeps.SECONDS_BETWEEN}
 
 
 class Soak:

@@ -16,7 +16,7 @@ unit_tests = [
     'job_array', 'job_field_table', 'job_json', 'job_numbers', 'job_params', 'job_time',
     'account_limits', 'qos', 'share_time', 'stop', 'warn_signal']],
   ['core/job/output', proto_dep, ['job_notes']],
-  ['core/job/start', proto_dep, ['start_retry']],
+  ['core/job/start', proto_dep, ['retry_delay', 'start_retry']],
   ['core/messages', messages_dep, ['health', 'reason', 'template', 'texts']],
   ['core/booking', [booking_dep, proto_dep], ['booking_json']],
   ['core/history', history_dep, ['load_report']],

@@ -184,6 +184,8 @@ def test_answers_are_as_the_document_says(api):
     expect(api, "POST", "/v1/jobs/{id}/hold", id=tail)
     assert expect(api, "GET", "/v1/jobs/{id}", id=tail)["hold"]
     expect(api, "POST", "/v1/jobs/{id}/release", {}, id=tail)
+    expect(api, "POST", "/v1/jobs/{id}/pause", id=tail)
+    expect(api, "POST", "/v1/jobs/{id}/resume", {}, id=tail)
     expect(api, "POST", "/v1/jobs/{id}/requeue", None, 409, id=tail)
     array = expect(api, "POST", "/v1/jobs", spec(array="0-9", begin_wall_us=int(9e15)), 201)["id"]
     folded = expect(api, "GET", "/v1/jobs", query=f"?fold=true&after={array - 1}")["jobs"]

@@ -83,7 +83,7 @@ def test_the_state_decides_what_a_word_means(divvy):
     for word in "rm", "retry", "restart":
         assert divvy.run(word, job, check=False).returncode != 0
     assert unfinished(divvy) == [job]
-    assert "keeps its GPU" in typed(divvy, f"pause {job}")
+    assert "paused" in typed(divvy, f"pause {job}")
     harness.until(lambda: "(stopped)" in status.read_text(), "the pause")
     divvy.run("resume", job)
     harness.until(lambda: "(stopped)" not in status.read_text(), "the end of the pause")

@@ -245,7 +245,7 @@ def test_tasks_that_join_a_stopped_sweep_wait_although_no_other_does(divvy, box,
     sweep = divvy.submit("--param", "n=1", *GATED)
     until(lambda: written(box, "ran"), "the task runs")
     divvy.wait_for_starts()
-    divvy.run(stop, sweep)
+    divvy.run(stop, f"{sweep}_0")
     change(divvy, sweep, "n=1,2")
     divvy.wait(divvy.submit("--", "true"))
     assert divvy.json("show", "1_1")["state"] == "pending"

@@ -44,11 +44,11 @@ COMMANDS = {
     "cancel --sweep {id}": ("cancel", "any"),
     "cancel --name tested --state running,waiting": ("cancel", "any"),
     "cancel --name tested --state running": ("cancel", "started"),
-    "cancel --name tested --waiting": ("cancel_next_run", "waiting"),
+    "cancel --name tested --waiting": ("cancel", "waiting"),
     "hold {id}": ("hold", "any"),
-    "hold --sweep {id}": ("hold", "any"),
+    "hold --sweep {id}": ("hold", "waiting"),
     "hold --mine": ("hold", "waiting"),
-    "hold {id}-{id}": ("hold", "waiting or held"),
+    "hold {id}-{id}": ("hold", "waiting"),
     "release {id}": ("release", "held"),
     "release --mine": ("release", "held"),
     "requeue {id}": ("requeue", "requeueable"),
@@ -84,6 +84,7 @@ class Job:
         self.other = None  # an urgent job that has the GPU, or waits for it
         self.hung = self.held = self.cancelled = False
         self.stopped = self.preempted = False  # in this attempt
+        self.has_run = False  # an earlier attempt has started its program
         self.due = False  # another attempt follows this one
         self.finished = False  # the program of the last attempt has exited by itself
         slices = self.divvy.json("gpus")["cards"][0]["slices"] or []
@@ -92,6 +93,7 @@ class Job:
     # ---- the model ----
 
     def enter(self, phase):
+        self.has_run |= phase == "pending" and "program" in self.steps
         self.phase = phase
         if phase in ("prolog", "program", "epilog"):
             self.steps.append(phase)
@@ -115,13 +117,11 @@ class Job:
         return self.phase not in ("pending", "preparing")
 
     def is_among(self, jobs):
-        returns = (self.due or self.preempted) and not self.cancelled
         return {
             "any": True,
-            "started": self.is_started(),
-            "waiting": not self.is_started() or returns,
+            "started": self.is_started() or self.has_run,
+            "waiting": not self.is_started() and not self.has_run,
             "held": self.held,
-            "waiting or held": not self.is_started() or returns or (self.held and not self.cancelled),
             "requeueable": self.is_started() and not self.cancelled,
             "not cancelled": not self.is_started() or not self.cancelled,
         }[jobs]
@@ -132,11 +132,6 @@ class Job:
             self.enter("ended")
         elif self.is_started():
             self.stop()
-
-    def cancel_next_run(self):
-        self.cancelled = True
-        if self.phase == "pending":
-            self.enter("ended")
 
     def hold(self):
         self.held = True
@@ -236,7 +231,7 @@ class Job:
         if self.is_among(jobs):
             assert done.returncode == 0, done.stderr
             getattr(self, effect)()
-        elif "{id}" in line:
+        elif "{id}" in line and "--sweep" not in line:
             assert done.returncode != 0, "it was acknowledged, but cannot happen"
         if self.other and line == "hold --mine":
             self.divvy.run("release", self.other, check=False)
@@ -333,9 +328,9 @@ def test_what_is_acknowledged_happens(server, seed):
         finish(job, dice)
 
 
-def test_filters_reach_a_requeued_job_that_is_saving_its_checkpoint(server):
+def test_only_its_id_holds_a_requeued_job_that_is_saving_its_checkpoint(server):
     job = job_in(server, "requeued")
-    for command in "hold --mine", "release --mine", "hold --sweep {id}", "release {id}", "hold {id}-{id}":
+    for command in "hold --mine", "hold --sweep {id}", "hold {id}-{id}", "hold {id}", "release --mine":
         job.do(command)
     job.do("cancel --name tested --state running,waiting")
     finish(job)
@@ -349,7 +344,7 @@ def test_the_hold_of_a_running_job_is_shown(server):
     assert "returns to the queue" not in server.divvy.run("show", job.id).stdout
 
 
-def test_cancelling_the_next_run_leaves_the_grace_period_alone(server):
+def test_cancelling_the_waiting_jobs_leaves_a_preempted_one_alone(server):
     job = job_in(server, "preempted")
     job.do("cancel --name tested --waiting", crashes=True)
     finish(job)

@@ -1,6 +1,5 @@
 """A stop says why, in the job's output and in the log, and runs a job again only if that is right."""
 import contextlib
-import json
 import os
 import re
 import signal
@@ -216,19 +215,16 @@ def told_by_the_next_divvyd(box, qos):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("then, command, ending, state, attempt", [
-    ("terminate", "requeue 1", "; it will run again", "running", 2),
-    ("requeue", "cancel --name tested --waiting", "", "cancelled", 1)])
-def test_a_stop_keeps_its_rule_after_a_command_and_a_restart(box, machine, then, command, ending, state, attempt):
+def test_a_stop_keeps_its_rule_after_a_command_and_a_restart(box, machine):
     divvy = start(box)
     with told_by_the_next_divvyd(box, "normal") as job:
-        divvy.configure(f"{CONFIG}idle: {{after: 1s, grace: 1s, then: {then}}}\n")
+        divvy.configure(f"{CONFIG}idle: {{after: 1s, grace: 1s, then: terminate}}\n")
         divvy.run("reload")
         divvy.wait_state(job, "ending")
-        divvy.run(*command.split())
-    assert divvy.wait_state(job, state)["attempt"] == attempt
+        divvy.run("requeue", job)
+    assert divvy.wait_state(job, "running")["attempt"] == 2
     (sentence,) = (line for line in lines(box, "err") if line.startswith("divvy: this job is being stopped: "))
-    assert re.search(rf"stopped: it was idle for .* \(this server's rule for idle jobs\){ending}$", sentence)
+    assert re.search(r"stopped: it was idle for .* \(this server's rule for idle jobs\); it will run again$", sentence)
 
 
 def test_a_grace_period_that_a_requeue_has_ended_does_not_return_with_a_restart(box, machine):
@@ -237,37 +233,10 @@ def test_a_grace_period_that_a_requeue_has_ended_does_not_return_with_a_restart(
         other = urgent(divvy)
         divvy.wait_state(job, "ending")
         divvy.run("requeue", job)
-        divvy.run("cancel", "--name", "tested", "--waiting")
+        divvy.run("cancel", job)
     assert divvy.wait(other)["state"] == "completed"  # long before the hour is over
     assert (divvy.show(job)["state"], len(lines(box, "starts")), lines(box, "signals")) == ("cancelled", 1, [])
     assert re.search(r"stopped: cancelled by \S+$", lines(box, "err")[0])
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("restarts", [False, True])
-def test_a_cancelled_next_run_and_the_grace_period_outlast_a_restore(box, machine, restarts):
-    divvy = start(box)
-    script = ("trap 'echo asked >>signals' USR1; trap 'echo terminated >>signals' TERM; echo started >>starts; "
-              "until [ -e go ]; do sleep 0.05; done")
-    job = working(box, "patient", "--name", "tested", script=script)
-    divvy.wait_state(job, "running")
-    other = urgent(divvy)
-    harness.until(lambda: lines(box, "signals"), "its grace period has begun")
-    divvy.run("backup", "create", "copy.db")
-    divvy.run("cancel", "--name", "tested", "--waiting")
-    assert re.match(rf"cancelled by \w+; preempted for #{other} ", divvy.show(job)["reason"])
-    if restarts:
-        divvy.kill()
-        divvy.start()
-    divvy.stop()
-    divvy.run("backup", "restore", "--yes", "copy.db")
-    divvy.start()
-    request = divvy.root / f"var/lib/divvy/jobs/{job}.1/stop"
-    assert json.loads(request.read_text())["reason"] == "preempt"
-    (box.folder / "go").touch()
-    assert divvy.wait(job)["state"] == "cancelled"
-    assert (lines(box, "starts"), lines(box, "signals")) == (["started"], ["asked"])
-    assert sum("being stopped" in line for line in lines(box, "err")) == 1
 
 
 def test_a_job_can_save_when_its_supervisor_dies(box, machine):

@@ -9,7 +9,7 @@ from api_document import lost_api
 RELEASED = pathlib.Path(os.environ["DIVVY_RELEASED_API"]).read_text()
 TODAY = (harness.SOURCE / "docs/openapi.yaml").read_text()
 # The breaks since that release. CHANGELOG.md has the upgrade step of each.
-INTENDED = []
+INTENDED = ["POST /v1/cancel body.jobs[].next_run_only is gone"]
 INTENDED_CODES = ("no_slices",)  # of reasons, which many routes return
 
 
