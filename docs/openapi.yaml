@@ -952,6 +952,7 @@ paths:
           in: query
           description: |
             Comma-separated states, or `active` (the default), `ended` or `all`.
+            `waiting` stands for the pending jobs without `has_run`, and `started` for the other active jobs.
           schema: {type: string}
         - name: after
           in: query
@@ -1305,7 +1306,7 @@ paths:
   /v1/jobs/{id}/hold:
     post:
       operationId: holdJob
-      summary: Hold a job (owner and operators). One that has started keeps running, and is held if it returns to the queue
+      summary: Hold a job (owner and operators). One that has started is held only if the request names it, and not before its next retry or requeue
       parameters:
         - {$ref: "#/components/parameters/Id"}
       requestBody:
@@ -1328,6 +1329,34 @@ paths:
       responses:
         "200":
           description: The job is eligible to start
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/jobs/{id}/pause:
+    post:
+      operationId: pauseJob
+      summary: Pause a job that has started, or hold one that has not (owner and operators)
+      parameters:
+        - {$ref: "#/components/parameters/Id"}
+      requestBody:
+        required: false
+        content: {application/json: {schema: {$ref: "#/components/schemas/Tasks"}}}
+      responses:
+        "200":
+          description: The job is paused or held
+          content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/jobs/{id}/resume:
+    post:
+      operationId: resumeJob
+      summary: End a job's pause and release it (owner and operators)
+      parameters:
+        - {$ref: "#/components/parameters/Id"}
+      requestBody:
+        required: false
+        content: {application/json: {schema: {$ref: "#/components/schemas/Tasks"}}}
+      responses:
+        "200":
+          description: The job may run
           content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/jobs/{id}/requeue:
@@ -2657,7 +2686,7 @@ components:
         code:
           type: string
           enum: [told, no_room, reserved, next, kept, machine_kept, maintenance, held,
-                 held_by_owner, held_by_operator, begins, dependency, dependency_any, array,
+                 held_by_owner, held_by_operator, paused, retry_delayed, begins, dependency, dependency_any, array,
                  deadline, limit, over_limit, memory, cpus, jobs, memory_never, cpus_never,
                  not_allowed, replica_ram,
                  headroom, counts_as, may_end_sooner, start_failed, overtime_warning, overtime,
@@ -2674,6 +2703,7 @@ components:
                  job_before, card_service, job_has, room_by, no_end, no_limit, shorter,
                  starts, expected, made_room, ahead, kept_for, uses, cancelled, requeued, preempted, retried,
                  preempted_twice, protected, awaits_moves, moving, moved_up, moved_down, move_out_of_memory,
+                 paused_for, pause_memory, pause_stays, pause_no_room, pause_continues, pause_expired, pause_failed,
                  retried_later, exit_code, signal, out_of_memory, over_share, time_limit, not_started, lost,
                  interrupted, card_failed, slice_gone, shim_bypassed, program_fault, crowded_out,
                  card_one_user, auto_too_small,
@@ -2818,7 +2848,12 @@ components:
         sweep: {$ref: "#/components/schemas/SweepRow"}
         ended_gpu_hours: {type: number, description: "The GPU hours of the ended runs of this job and its reruns. Present with runs, and if the job has run and ended"}
         ended_runs_us: {type: integer, description: The total length of those runs that have ended. Present with runs}
-        paused: {type: boolean, description: "Present and true from a SIGSTOP to the next SIGCONT"}
+        paused: {type: boolean, description: "It is paused, during a run or between two. Absent otherwise"}
+        has_run: {type: boolean, description: "An earlier attempt has started its program, so it does not count as waiting even while it is `pending`. Absent otherwise"}
+        moving: {type: boolean, description: It has left its slice in a move and has not yet started on the next. Absent otherwise}
+        past_run_us: {type: integer, format: int64, description: The run time of its earlier attempts. Absent if it has none}
+        off_gpu_us: {type: integer, format: int64, description: "The time of this attempt in ended pauses in which it had left its GPU, which is no run time. Absent if there is none"}
+        left_gpu_wall_us: {type: integer, format: int64, description: "From when this attempt gains no run time, as in such a pause. Absent otherwise"}
         retried: {type: integer, description: How many of those retries it has used. Absent if none}
         no_shim: {type: boolean, description: The job runs without the CUDA shim}
         try_shim: {type: boolean, description: The job runs with the CUDA shim even if the site has it off}
@@ -2989,7 +3024,6 @@ components:
               id: {type: integer, minimum: 1}
               indices: {type: string, description: "Task indexes, such as 3-9, of the array that starts with this job. The default is the job or the whole array"}
               batch: {$ref: "#/components/schemas/Batch"}
-              next_run_only: {type: boolean, default: false, description: "If the job is `ending`, only keep it from running again, and do not shorten its grace period"}
     ManyDone:
       type: object
       required: [done, notes, failed]
@@ -3057,6 +3091,14 @@ components:
         hold: {type: string}
         service: {type: string}
         attached: {type: boolean}
+        paused: {type: boolean}
+        has_run: {type: boolean}
+        moving: {type: boolean}
+        runs_again: {type: boolean}
+        earlier_run_us: {type: integer}
+        past_run_us: {type: integer}
+        off_gpu_us: {type: integer}
+        left_gpu_wall_us: {type: integer}
         array: {$ref: "#/components/schemas/Job/properties/array"}
         state: {$ref: "#/components/schemas/State"}
         reason_facts: {type: array, maxItems: 2, items: {$ref: "#/components/schemas/Clause"}, description: "The first clauses, except those about free GPUs"}
@@ -3076,6 +3118,8 @@ components:
         id: {type: integer}
         tasks: {type: integer, description: "The number of its unfinished jobs, whatever the filter is"}
         counts: {type: object, additionalProperties: {type: integer}, description: The same by state}
+        words: {type: object, additionalProperties: {type: integer}, description: "The same by the word that `divvy queue` shows, such as held or paused"}
+        state_word: {type: string, description: Such a word for the whole sweep}
         started: {type: array, items: {type: integer}, description: The IDs of those that are not pending}
     Me:
       type: object
@@ -3463,6 +3507,8 @@ components:
         cards: {type: integer}
         cards_queue: {type: integer, description: GPUs in pool `queue`}
         cards_trouble: {type: integer, description: GPUs that are unhealthy or quarantined}
+        jobs_suspended: {type: integer, description: How many of the `running` jobs are paused}
+        jobs_between_runs: {type: integer, description: How many of the `pending` jobs have `has_run`}
         own_variables: {type: boolean, description: "Always true: a change accepts `environment.shell`"}
         first_job_id: {type: integer, description: "The key of divvy.yaml, or 1"}
         next_job_id: {type: integer, description: The ID that the next job will get}
@@ -3503,6 +3549,7 @@ components:
         service: {type: string, nullable: true, description: The service of which the job is a replica}
         idle_since_wall_us: {type: integer, nullable: true, description: "Since when this allocation is idle, by the thresholds of `idle` in divvy.yaml. Null if it is busy or its activity is unknown"}
         idle_end_wall_us: {type: integer, nullable: true, description: When the job is stopped if it stays idle}
+        paused: {type: boolean, description: Absent unless the job is paused}
         load_percent: {type: integer, nullable: true, description: The job's own utilization of this allocation}
         load_joint: {type: boolean, description: "That utilization is of all the user's MPS clients on the GPU together. Absent if not"}
         mem_used_bytes: {type: integer, nullable: true, description: The memory that the job's processes use on it}
