@@ -61,7 +61,11 @@ executable('divvy-share', 'cmd/share/main.c', 'cmd/share/arbiter.c',
   dependencies: [shimdir_dep, sharing_dep],
   install: true, install_dir: get_option('libexecdir') / 'divvy')
 executable('divvy-check-cuda', 'cmd/check-cuda/main.c', 'cmd/check-cuda/check.c',
-  dependencies: [cgroup_dep, driver_dep],
+  'cmd/check-cuda/pause_proof.c',
+  dependencies: [cgroup_dep, checkpoint_dep, driver_dep],
+  install: true, install_dir: get_option('libexecdir') / 'divvy')
+executable('divvy-checkpoint', 'cmd/checkpoint/main.c', 'cmd/checkpoint/moves.c',
+  dependencies: [checkpoint_dep, driver_dep],
   install: true, install_dir: get_option('libexecdir') / 'divvy')
 executable('divvy-bench', 'cmd/bench/main.c',
   dependencies: [bench_dep, cuda_work_dep],

@@ -52,6 +52,8 @@
     X(STARTED_READ)      /* `started` read; not committed */                                       \
     X(STOP)              /* stop committed; its file not written */                                \
     X(STOP_WRITTEN)                                                                                \
+    X(PAUSE)             /* a step of a pause committed; `pause` not written */                    \
+    X(PAUSE_WRITTEN)                                                                               \
     X(EXIT_READ)         /* `exit` read; not committed */                                          \
     X(FOLDER_REMOVE)     /* end committed; the job directory still exists */                       \
     X(FOLDER_RENAMED)    /* job directory renamed, not yet removed */                              \
@@ -72,6 +74,8 @@
     X(SUPERVISE_HELD)    /* tasks forked and waiting; `started` not written */                     \
     X(SUPERVISE_STARTED) /* `started` on disk; tasks waiting */                                    \
     X(SUPERVISE_LETGO)   /* tasks running */                                                       \
+    X(SUPERVISE_OUT)     /* a paused job's GPU memory is in RAM; `pause-state` not written */      \
+    X(SUPERVISE_BACK)    /* it is on the GPU again; `pause-state` not written */                   \
     X(SUPERVISE_OVER)    /* no process left; `exit` not written */                                 \
     X(SUPERVISE_EXIT)    /* `exit` is on disk */                                                   \
     /* divvy backup; used by tests/e2e/recovery/test_backup_command.py */                          \

@@ -9,6 +9,7 @@
 #include "daemon/daemon.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/off_gpu.h"
 #include "daemon/leases/leases.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/reload/reload.h"
@@ -24,9 +25,12 @@ static bool is_on(const struct placement *p, const struct gpu_record *m)
 static bool is_in_use(const struct daemon *d, const struct gpu_record *m)
 {
     const struct lease *l;
-    for (size_t i = 0; i < jobs_active_count(d); i++)
-        if (is_on(&jobs_active(d, i)->attempt->place, m))
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        const struct job *j = jobs_active(d, i);
+        bool returns = job_is_away(j) && text_same(off_gpu_home(j)->gpu_uuid, m->row.uuid);
+        if (returns || is_on(&j->attempt->place, m))
             return true;
+    }
     for (size_t i = 0; (l = leases_next(d, &i));)
         if (is_on(&l->place, m))
             return true;

@@ -37,7 +37,6 @@
 #include "daemon/jobs/saved_reservations.h"
 #include "daemon/jobs/host_crash.h"
 #include "daemon/jobs/start_retries.h"
-#include "daemon/jobs/stuck.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/leases.h"
 #include "daemon/store/recovery/damage.h"
@@ -46,6 +45,7 @@
 #include "daemon/maintenance/maintenance.h"
 #include "daemon/maintenance/windows.h"
 #include "daemon/offers/offers.h"
+#include "daemon/pauses/pauses.h"
 #include "daemon/users/users.h"
 #include "daemon/queue/mig_advice.h"
 #include "daemon/queue/mig_restore.h"
@@ -226,6 +226,7 @@ void daemon_unload_state(struct daemon *d)
 static void mark_allocations(struct daemon *d)
 {
     jobs_mark_allocations(d);
+    pauses_mark_gpus(d);
     leases_mark_allocations(d);
     unmanaged_mark_allocations(d);
 }
@@ -303,6 +304,7 @@ static void run_deferred_actions(struct daemon *d)
 {
     struct job *j;
     while ((j = jobs_take_deferred(d))) {
+        pauses_prepare_launch(j);
         cuda_checks_prepare_launch(j);
         sharing_prepare_launch(j);
         services_prepare_launch(j);
@@ -330,7 +332,7 @@ static void tick_before_scheduling(struct daemon *d)
     eligibility_check_times(d);
     start_retries_tick(d);
     host_crash_tick(d);
-    stuck_tick(d);
+    node_tick(d);
     maintenance_windows_expire(d);
     bookings_tick(d);
     eligibility_tick(d);
@@ -361,6 +363,7 @@ static bool run_round(struct daemon *d)
         time_warnings_tick(d);
         overtime_tick(d);
         borrowing_tick(d);
+        pauses_tick(d);
         require_mps_servers(d);
         mig_restore_tick(d);
         mode_services_tick(d);

@@ -27,6 +27,8 @@
 #define LISTEN_DELAY_US (CLOCK_SECOND / 2)
 #define LINGER_US CLOCK_SECOND /* for helpers that exit after their program, such as tee */
 #define SAVE_NOW "so that it can save its work"
+#define TOO_SLOW "because it has not ended in time"
+#define CANNOT_SAVE "without time to save, because it is paused and cannot return to its GPU"
 
 static int64_t boot_us(void)
 {
@@ -83,7 +85,8 @@ static void advise_first_client(struct attempt *a)
 
 static void on_last_task_exit(struct attempt *a)
 {
-    job_execs_end(&a->execs);  /* not part of the job, and its shell would ignore SIGTERM */
+    job_execs_end(&a->execs); /* not part of the job, and its shell would ignore SIGTERM */
+    pause_done(&a->pause);
     git_record_close(&a->git); /* without a cgroup, git would count as a process of the job */
     if (a->cut_short && a->stop == JOBDIR_STOP_NONE)
         stops_cut_short(a);
@@ -107,6 +110,10 @@ void attempt_await_exit(struct attempt *a)
 void attempt_send_signals(struct attempt *a, int first_signal)
 {
     a->stage = STAGE_TERMINATING;
+    if (pause_is_out(&a->pause)) { /* its program could not save */
+        a->ending.notice = (struct jobdir_notice){};
+        first_signal = SIGKILL;
+    }
     termination_begin(&a->ending, first_signal, boot_us());
     attempt_tick(a, a->ending.due_us);
 }
@@ -201,7 +208,7 @@ static void send_next_signal(struct attempt *a, int64_t now_us)
     if (sig == SIGKILL) {
         tree_signal(&a->tree, sig);
         if (!was_killed && has_had_time(a))
-            stops_log_signal(a, sig, "because it has not ended in time");
+            stops_log_signal(a, sig, pause_is_out(&a->pause) ? CANNOT_SAVE : TOO_SLOW);
     } else if (!notice || !a->notice_is_warning) {
         if (notice || ends_grace)
             stops_log_signal(a, sig, notice ? SAVE_NOW : "because its time to save is over");
@@ -259,7 +266,8 @@ static void kill_remaining(struct attempt *a, int64_t now_us)
 static int64_t limit_at(const struct attempt *a)
 {
     int64_t at;
-    if (a->limit_us <= 0 || ckd_add(&at, a->started.boot_us, a->limit_us))
+    int64_t start_us = a->started.boot_us + a->pause.state.off_us;
+    if (a->limit_us <= 0 || pause_is_out(&a->pause) || ckd_add(&at, start_us, a->limit_us))
         return 0;
     return at;
 }
@@ -351,7 +359,9 @@ void attempt_open_attach_socket(struct attempt *a)
 
 void attempt_exec(struct attempt *a)
 {
-    if (a->stage == STAGE_RUNNING)
+    if (pause_is_out(&a->pause)) /* a new process could open the GPU that it has lent */
+        attach_refuse_pending(&a->attach, "the job is paused, and has left its GPU");
+    else if (a->stage == STAGE_RUNNING)
         job_execs_start(&a->execs, a->spec, &a->tree.cgroup, &a->attach);
     else
         attach_refuse_pending(&a->attach,
@@ -407,7 +417,9 @@ void attempt_signal(struct attempt *a, const struct job_signal *s)
     if (a->stage != STAGE_RUNNING)
         return;
     stops_log_signal(a, s->signal, "as requested");
-    (void)deliver_signal(a, s, false, boot_us() + a->spec->kill_grace_us); /* nobody awaits it */
+    if (s->signal != SIGCONT || !pause_is_out(&a->pause))
+        (void)deliver_signal(a, s, false,
+                             boot_us() + a->spec->kill_grace_us); /* nobody awaits it */
 }
 
 void attempt_tick(struct attempt *a, int64_t now_us)

@@ -297,6 +297,7 @@ int attempt_run(int dir, struct jobdir_spec *spec, struct err *e)
                          .attach = ATTACH_INIT,
                          .git = GIT_RECORD_INIT,
                          .docker = DOCKER_WATCH_INIT,
+                         .pause = PAUSE_INIT,
                          .limit_us = spec->job.limit_us,
                          .ending = { .kill_grace_us = spec->kill_grace_us },
                          .first_failed = -1 };

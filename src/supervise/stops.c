@@ -435,7 +435,11 @@ static void check_task_memory(struct attempt *a, unsigned task, int64_t now_us)
 void stops_check_memory(struct attempt *a, int64_t now_us)
 {
     attempt_reap(a);
-    a->oom_us = tree_check_memory(&a->tree, a->spec->driver_root);
+    /* divvyd has counted the copy of a paused job's GPU memory. */
+    bool has_copy = pause_is_out(&a->pause);
+    a->oom_us = has_copy ? 0 : tree_check_memory(&a->tree, a->spec->driver_root);
+    if (pause_tick(a))
+        a->oom_us = now_us + CLOCK_SECOND;
     for (unsigned i = 0; i < a->spec->task_count; i++) {
         struct attempt_task *t = &a->tasks[i];
         if (t->running || a->spec->job.srun_tasks)

@@ -387,11 +387,12 @@ static int act(struct client *c, uint64_t id, const char *subcommand, json_t *ta
 int client_job_action(struct client *c, uint64_t id, enum job_action what, const char *indices,
                       char **ret_note, struct err *e)
 {
-    static const char *const words[] = { [JOB_ACTION_CANCEL] = "cancel",
-                                         [JOB_ACTION_HOLD] = "hold",
-                                         [JOB_ACTION_RELEASE] = "release",
-                                         [JOB_ACTION_REQUEUE] = "requeue",
-                                         [JOB_ACTION_REQUEUE_HOLD] = "requeue" };
+    static const char *const words[] = {
+        [JOB_ACTION_CANCEL] = "cancel",       [JOB_ACTION_HOLD] = "hold",
+        [JOB_ACTION_RELEASE] = "release",     [JOB_ACTION_PAUSE] = "pause",
+        [JOB_ACTION_RESUME] = "resume",       [JOB_ACTION_REQUEUE] = "requeue",
+        [JOB_ACTION_REQUEUE_HOLD] = "requeue"
+    };
     json_t *body = json_object();
     if (getenv("DIVVY_JOB_ID") && what != JOB_ACTION_HOLD && what != JOB_ACTION_RELEASE)
         (void)signal(SIGTERM, SIG_IGN); /* cannot fail */

@@ -19,6 +19,7 @@
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/subprocess.h"
+#include "cmd/check-cuda/pause_proof.h"
 #include "core/health/cuda_start.h"
 #include "host/cgroup/device_filter.h"
 #include "host/driver/closed_nodes.h"
@@ -201,6 +202,8 @@ static int call_cuda(const struct cuda_request *r, const struct grant *g, struct
         find_function(library, "cuCtxCreate_v2", (void *)&c.create_context);
     if (!library || !c.init)
         return err_set(e, -ENOENT, "this host has no usable " LIBCUDA);
+    if (r->pause)
+        pause_proof_run(r, library);
     make_calls(r, &c);
     int code = c.init_result || c.context_result > 0 ? check_access(r->driver_root, g, e) : 0;
     if (code == 0)

@@ -23,6 +23,7 @@ struct cuda_request {
     uint32_t gi, ci;         /* NOT_AN_INSTANCE: the whole GPU */
     bool await_uvm;          /* systemd has been asked to load nvidia-uvm */
     bool context;            /* also create a context */
+    bool pause;              /* also try a pause (pause_proof.h) */
 };
 
 /*

@@ -36,6 +36,7 @@ static const char help[] =
     "  show job [ID]   show node   show partition   show config\n"
     "  show hostnames [LIST]   show hostlist NAMES   ping\n"
     "  hold ID...   release ID...   requeue ID...   requeuehold ID...   top ID...\n"
+    "  suspend ID...   resume ID...\n"
     "  write batch_script ID [FILE|-]\n"
     "  update JobId=ID TimeLimit=… Nice=… Dependency=… Gres=… Account=… QOS=… StartTime=…\n"
     "         ArrayTaskThrottle=…\n"
@@ -295,18 +296,6 @@ static int write_script(const struct call *c, char **words)
     return status;
 }
 
-/* Rejects a job action that Divvy lacks, and suggests an alternative. */
-static int refuse(const char *subcommand, const char *id)
-{
-    id = id ? id : "ID";
-    if (abbreviates(subcommand, "resume", 3))
-        return command_fail(
-            "jobs are never suspended here; to release a held job: scontrol release %.64s", id);
-    return command_fail("a job cannot be suspended, because it would keep its GPU memory; to let "
-                        "it start again later: scontrol requeuehold %.64s",
-                        id);
-}
-
 /* hold or release with "jobname=train": acts on the caller's pending jobs of that name. */
 static int act_on_named(const struct call *c, enum job_action what, const char *name)
 {
@@ -371,8 +360,10 @@ static int run(const struct call *c, char **words)
         return write_script(c, words + 1);
     if (abbreviates(subcommand, "top", 3))
         return top(c, words + 1);
-    if (abbreviates(subcommand, "suspend", 2) || abbreviates(subcommand, "resume", 3))
-        return refuse(subcommand, words[1]);
+    if (abbreviates(subcommand, "suspend", 2))
+        return act(c, JOB_ACTION_PAUSE, words + 1);
+    if (abbreviates(subcommand, "resume", 3))
+        return act(c, JOB_ACTION_RESUME, words + 1);
     return command_fail("invalid keyword: %.64s; scontrol --help lists the commands", subcommand);
 }
 

@@ -151,6 +151,9 @@ struct inventory_gpu {
     /* the clients that a new MPS share of these users counts as; those of others count as one */
     struct mps_clients mps_estimates[MPS_USERS_MAX];
     struct pod_mps pod_mps;
+    /* Paused jobs that have left it, and continue here. They hold nothing, but it keeps its mode. */
+    uint32_t paused_count;
+    struct holder paused; /* the first of them; since_boot_us is when it left */
 };
 
 struct inventory {
@@ -210,5 +213,10 @@ void inventory_set_holder(struct inventory *inv, const struct placement_item *it
                           const struct holder *h);
 /* True if neither the GPU nor any of its slices or shares has a holder. */
 bool inventory_gpu_free(const struct inventory_gpu *c);
+/* The same, and no paused job needs it either, so it may be reset or change its mode. */
+static inline bool inventory_gpu_unneeded(const struct inventory_gpu *c)
+{
+    return inventory_gpu_free(c) && !c->paused_count;
+}
 
 #endif

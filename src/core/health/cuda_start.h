@@ -27,6 +27,9 @@
 #define CUDA_LIBRARY_REPORT "loaded "
 /* Replaces CUDA_START_REPORT if a device file is closed to all processes of the check's user. */
 #define CUDA_DENIED_REPORT "without access, cuInit gave "
+/* Precedes CUDA_PAUSE_WORKS, or why a cycle of its GPU memory to RAM and back has failed. */
+#define CUDA_PAUSE_REPORT "a pause gave: "
+#define CUDA_PAUSE_WORKS "ok"
 
 #define CUDA_NOT_CALLED (-1) /* there is no libcuda, or the check hung or could not be run */
 #define CUDA_STUB_LIBRARY 34

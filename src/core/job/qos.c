@@ -40,6 +40,8 @@ int qos_preempt_parse(const char *word, enum qos_preempt *ret_preempt, int *ret_
     enum qos_preempt preempt;
     if (strcmp(word, "never") == 0) {
         preempt = PREEMPT_NEVER;
+    } else if (strcmp(word, "pause") == 0) {
+        preempt = PREEMPT_PAUSE;
     } else if (strcmp(word, "requeue") == 0) {
         preempt = PREEMPT_REQUEUE;
     } else if (strcmp(word, "cancel") == 0) {
@@ -52,7 +54,8 @@ int qos_preempt_parse(const char *word, enum qos_preempt *ret_preempt, int *ret_
     } else {
         return err_set(
             e, -EINVAL,
-            "'%.32s' is not a preemption mode; use never, requeue, cancel or signal:NAME", word);
+            "'%.32s' is not a preemption mode; use never, pause, requeue, cancel or signal:NAME",
+            word);
     }
     *ret_preempt = preempt;
     *ret_signal = signal;

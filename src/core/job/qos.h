@@ -24,6 +24,7 @@ enum qos_preempt {
     PREEMPT_REQUEUE,   /* SIGTERM, then SIGKILL; it keeps its queue position */
     PREEMPT_CANCEL,    /* SIGTERM, then SIGKILL; it ends as preempted */
     PREEMPT_SIGNAL,    /* `signal`, then `grace_us` to checkpoint, then requeue */
+    PREEMPT_PAUSE,     /* it leaves its GPU and continues later; if it cannot, as PREEMPT_REQUEUE */
 };
 
 struct qos {
@@ -46,7 +47,7 @@ void qos_done(struct qos *q);
 /* 1 to QOS_NAME_MAX letters, digits, '.', '_' and '-', not beginning with '-' or '.'. */
 bool qos_is_name(const char *s);
 
-/* Parses "never", "requeue", "cancel" or "signal:USR1". -EINVAL. */
+/* Parses "never", "pause", "requeue", "cancel" or "signal:USR1". -EINVAL. */
 int qos_preempt_parse(const char *word, enum qos_preempt *ret_preempt, int *ret_signal,
                       struct err *e);
 

@@ -110,7 +110,7 @@ static void add_blocker(struct planning *p, size_t slice)
 static bool refuse_mode_change(struct planning *p, enum reason_code code)
 {
     auto_free char *gpu = text_fmt("gpu%u", p->gpu->ordinal);
-    bool is_free = inventory_gpu_free(p->from);
+    bool is_free = inventory_gpu_unneeded(p->from);
     const struct gpu_process *idle = is_free ? unmanaged_process_on(p->gpu, NULL) : NULL;
     if (is_free && !idle)
         return false;
@@ -125,6 +125,8 @@ static bool refuse_mode_change(struct planning *p, enum reason_code code)
         add_user(p, gpu, &p->from->holder);
     for (size_t i = 0; i < p->from->share_count; i++)
         add_user(p, gpu, &p->from->shares[i].holder);
+    if (p->from->paused_count)
+        add_user(p, gpu, &p->from->paused);
     for (size_t i = 0; i < p->gpu->slice_count; i++)
         if (in_use(p->from, i))
             add_blocker(p, i);

@@ -473,6 +473,9 @@ static const struct json_row state_rows[] = {
     { "reserved", STATE(reserved), JSON_OR_NULL },
     { "planned", JSON_ARRAY_AT(struct inventory_gpu, planned, planned_count), .rows = window_rows },
     { "idle_since_boot_us", STATE(idle_since_boot_us) },
+    { "paused_count", STATE(paused_count), JSON_OMITTED },
+    { "paused", JSON_STRUCT_AT(struct inventory_gpu, paused), JSON_OMITTED, JSON_WITH(holder),
+      JSON_IF(struct inventory_gpu, paused_count) },
     { "hold", JSON_STRUCT_AT(struct inventory_gpu, holder), JSON_WITH(holder) },
     { NULL },
 };

@@ -65,7 +65,7 @@ struct node_need node_need_shrink(const struct sched *s, const struct node_need 
     if (used->cpu_milli)
         got.cpu_ppm = largest_ppm(s, has->cpu_milli, remaining(has->cpu_milli, used->cpu_milli),
                                   used->cpu_ppm, least.cpu_ppm, n->cpu_ppm);
-    if (used->mem_bytes)
+    if (used->mem_bytes || s->node.unavailable_bytes)
         got.mem_ppm = largest_ppm(s, has->mem_bytes, remaining(usable_bytes(s), used->mem_bytes),
                                   used->mem_ppm, least.mem_ppm, n->mem_ppm);
     return got;

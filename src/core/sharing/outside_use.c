@@ -51,6 +51,16 @@ uint64_t outside_gpu_used_bytes(const struct gpu *c)
     return MAX_OF(sum, beyond(c->mem_used_bytes, c->gpu_model.reserved_bytes));
 }
 
+uint64_t outside_gpu_free_bytes(const struct gpu *c)
+{
+    uint64_t reserved = 0;
+    if (!(c->known & KNOWN_MEMORY))
+        return 0;
+    if (!telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, &reserved))
+        reserved = c->gpu_model.reserved_bytes;
+    return beyond(c->mem_total_bytes, outside_gpu_used_bytes(c) + reserved);
+}
+
 /* The older memory query, which is used for all slices, counts a vGPU's reserve as used. */
 static uint64_t vgpu_reserve_bytes(const struct gpu *c, uint64_t total_bytes)
 {

@@ -19,6 +19,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/moved.h"
+#include "daemon/jobs/off_gpu.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/jobs/stuck.h"
@@ -111,12 +112,15 @@ static void take_exit(struct job *j, const struct job_exit *x, enum job_event ev
     const struct reason *why = x->kind == EXIT_CANCELLED ? NULL : &loss;
     struct now now = clock_now();
     j->attempt->exit = *x;
+    off_gpu_on_exit(j, x->ended_boot_us);
     samples_fill_exit(j);
     j->attempt->exit_seen_boot_us = now.boot_us;
     if (j->state == JOB_ENDING && j->verdict == JOB_OOM && x->kind == EXIT_OOM)
         why = NULL;                    /* keep the reason, which has its usage and its limit */
     if (was_stopped(j, JOB_FAILED, x)) /* its slice is gone */
         j->attempt->exit.kind = EXIT_INTERRUPTED;
+    else if (was_stopped(j, JOB_TIMEOUT, x)) /* its pause has lasted too long */
+        j->attempt->exit.kind = EXIT_TIMEOUT;
     else if (!was_stopped(j, JOB_PREEMPTED, x) && !was_stopped(j, JOB_OOM, x))
         j->verdict = job_exit_final_state(x);
     if (j->state != JOB_ENDING) {
@@ -186,7 +190,7 @@ static void take_started(struct job *j, int dir)
     bool this_boot = strcmp(s.boot_id, clock_boot_id()) == 0;
     a->supervisor = s.supervisor.pid;
     a->takes_pause = s.takes_pause;
-    a->started_boot_us = this_boot ? s.boot_us : 0;
+    a->started_boot_us = this_boot ? s.boot_us + j->off_gpu_us : 0;
     a->started_wall_us = s.wall_us;
     memcpy(a->isolation, s.isolation, sizeof a->isolation);
     if (s.isolation_reason[0])
@@ -382,6 +386,8 @@ void attempt_reconcile(struct job *j)
     if (r == 0 && !a->watch) /* the state was reloaded */
         attempt_watch(j);
     r = r < 0 ? r : jobdir_state(dir, &e);
+    if (r >= 0)
+        pause_requests_read(j, dir);
     switch (r) {
     case JOBDIR_NEW:
         reconcile_new(j, dir);
@@ -391,7 +397,7 @@ void attempt_reconcile(struct job *j)
     case JOBDIR_STARTED_ALIVE:
         take_started(j, dir);
         stuck_check(j, dir, clock_now().boot_us);
-        if (a->stop || a->limit || a->pause)
+        if (a->stop || a->limit)
             job_defer_action(j);
         break;
     case JOBDIR_STARTED_DEAD:
@@ -431,7 +437,8 @@ static void write_limit(struct job *j)
     struct err e = ERR_INIT;
     auto_close int dir = -1;
     struct attempt *a = j->attempt;
-    int64_t from_wall_us = a->started_wall_us ? a->started_wall_us : clock_now().wall_us;
+    int64_t from_wall_us =
+        a->started_wall_us ? a->started_wall_us + j->off_gpu_us : clock_now().wall_us;
     int r = jobdir_open(j->daemon->paths.jobs, j->id, a->number, &dir, &e);
     if (r == 0)
         r = jobdir_write_limit(dir,
@@ -507,8 +514,8 @@ void attempt_run_actions(struct job *j)
     }
     if (a->limit)
         write_limit(j);
-    if (a->pause)
+    if (a->pause && a->pause->is_unwritten)
         pause_requests_write(j);
-    if (a->stop)
+    if (a->stop && !pause_requests_delay_stop(j))
         write_stop(j);
 }

@@ -8,6 +8,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/jobs/share_borrowing_state.h"
 #include "core/sharing/usage_attribution.h"
 
@@ -220,7 +221,8 @@ void samples_take(struct daemon *d)
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         struct job *j = jobs_active(d, i);
         const struct attempt *a = j->attempt;
-        if (!job_is_under_way(j) || a->started_boot_us > gpus_snapshot_time(d).boot_us)
+        if (!job_is_under_way(j) || job_may_be_off_gpu(j) ||
+            a->started_boot_us > gpus_snapshot_time(d).boot_us)
             continue;
         take_memory(j);
         if (j->state != JOB_RUNNING)

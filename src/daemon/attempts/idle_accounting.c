@@ -89,7 +89,7 @@ void idle_accounting_update(struct daemon *d, struct now taken)
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         struct job *j = jobs_active(d, i);
         struct attempt *a = j->attempt;
-        if (j->state != JOB_RUNNING || !a->started_boot_us)
+        if (!job_clock_runs(j))
             continue;
         int64_t since =
             a->samples.sampled_boot_us ? a->samples.sampled_boot_us : a->started_boot_us;

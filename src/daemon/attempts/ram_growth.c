@@ -8,6 +8,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/jobs/ram_record.h"
 #include "host/cgroup/soft_memory.h"
 #include "daemon/jobs/notes/notes.h"
@@ -45,7 +46,7 @@ void ram_growth_load(struct daemon *d)
         struct jobdir_ram saved = jobdir_read_ram(dir);
         record_of(j)->saved = saved;
         /* Its owner's usage was stored when it grew, so the charge goes on from there. */
-        if (saved.reserved_bytes)
+        if (saved.reserved_bytes && !job_is_away(j))
             sched_ram_reserve(d->sched, j->id, saved.reserved_bytes, j->attempt->since_boot_us);
     }
 }
@@ -194,7 +195,7 @@ static void sample(struct job *j, struct now now)
 static bool is_due(const struct job *j, struct now now)
 {
     const struct attempt *a = j->attempt;
-    if (!job_is_under_way(j) || j->tenant)
+    if (!job_is_under_way(j) || j->tenant || job_may_be_off_gpu(j))
         return false;
     int64_t began_us = MAX_OF(a->placed_boot_us, a->started_boot_us);
     int64_t last_us = MAX_OF(a->ram ? a->ram->sampled_boot_us : 0, began_us);

@@ -6,6 +6,7 @@
 #include "daemon/attempts/pause_requests.h"
 #include "daemon/attempts/recall_failure.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/jobs/stuck.h"
 #include "daemon/jobs/unknown_result.h"
 #include "daemon/store/backup.h"
@@ -54,7 +55,8 @@ void attempts_sweep(struct daemon *d)
             } else if (j->attempt && j->state == JOB_RUNNING) {
                 j->attempt->limit = true;
                 job_defer_action(j);
-                recover_shares(j);
+                if (!job_is_away(j))
+                    recover_shares(j);
             }
         }
 }

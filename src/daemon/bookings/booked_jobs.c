@@ -9,7 +9,7 @@
 #include "core/sched/overtime/overtime.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/job_log.h"
-#include "daemon/jobs/jobs.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/reconfig/blockers.h"
 #include "daemon/store/job_update.h"
 
@@ -27,6 +27,13 @@ static void candidates_done(struct candidates *c)
     free(c->ids);
 }
 
+static bool awaits_place(const struct job *j)
+{
+    if (job_is_released(j))
+        return j->state == JOB_RUNNING && !j->paused_by_owner;
+    return j->state == JOB_PENDING && !j->blocked;
+}
+
 uint64_t *booked_jobs_list_pending(struct daemon *d, const struct booking *b, struct now now,
                                    size_t *ret_count)
 {
@@ -34,7 +41,7 @@ uint64_t *booked_jobs_list_pending(struct daemon *d, const struct booking *b, st
     uint64_t *ids = NULL;
     size_t count = 0, alloc = 0;
     for (size_t i = 0; (j = jobs_next(d, &i));)
-        if (j->state == JOB_PENDING && !j->blocked && booking_admits(b, &j->facts)) {
+        if (awaits_place(j) && booking_admits(b, &j->facts)) {
             ARRAY_ROOM(ids, alloc, count + 1);
             ids[count++] = j->id;
         }
@@ -65,6 +72,8 @@ static bool has_same_limits(const struct job *a, const struct job *b)
 
 static bool has_same_resources(const struct job *a, const struct job *b)
 {
+    if (job_is_away(a) || job_is_away(b)) /* it needs its own GPU */
+        return false;
     return a->mem_bytes == b->mem_bytes && a->cpu_milli == b->cpu_milli &&
            request_same(&a->request, &b->request);
 }
@@ -89,6 +98,8 @@ static bool set_limit(struct job *j, int64_t limit_us)
         return false;
     text_add_limit(&t, limit_us);
     job_log(j, LOG_NOTE, "its time limit is cut to %s, so that it can start in its booking", t.buf);
+    if (job_is_away(j))
+        return job_set_limit(j, limit_us, NULL) == 0;
     job_dequeue(j);
     job_time_on_limit_set(&j->facts, limit_us, 0);
     job_enqueue(j);
@@ -109,6 +120,8 @@ static bool place(struct daemon *d, const struct booking *b, const struct job_at
 /* Returns false if the job needs this limit in its booking, and it cannot be stored. */
 static bool adapt_limit(struct job *j, int64_t limit_us)
 {
+    if (limit_us && job_is_away(j))
+        limit_us += job_spent_us(j);
     if (limit_us == j->limit_us || job_lacks_time(&j->facts))
         return true;
     return set_limit(j, limit_us);

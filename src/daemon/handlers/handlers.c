@@ -10,6 +10,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/filter/filter.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/jobs/stuck.h"
 #include "daemon/jobs/notes/task_record.h"
 #include "daemon/jobs/paused.h"
@@ -184,6 +185,8 @@ int handlers_view_why(struct daemon *d, uint64_t id, bool is_for_owner, struct w
                  view.paused ? "paused" : job_state_name(view.state), where.len ? " on " : "",
                  where.buf, view.reason ? ": " : "", view.reason ? view.reason : "");
     ret->summary = handlers_scratch_copy(d, summary);
+    if (j && j->state == JOB_RUNNING && job_is_released(j) && !j->paused_by_owner)
+        why_released(d, j, ret);
     if (j && job_is_stuck(j))
         why_view_add(ret, "waits for", "%s, usually by a file server or the GPU driver",
                      j->attempt->stuck_text);

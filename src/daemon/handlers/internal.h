@@ -119,6 +119,8 @@ void why_add_clause(struct why_view *v, const char *what, const struct reason_cl
                     struct now now);
 void why_add_reason(struct why_view *v, const char *what, const struct reason *r, struct now now);
 /* Explains why a job is pending. `v` must already have the job's ID. */
+/* Adds what a paused job that has left its GPU waits for. */
+void why_released(struct daemon *d, const struct job *j, struct why_view *v);
 void why_pending(struct daemon *d, const struct job *j, struct why_view *v);
 
 /* ---- why_queue_order.c ---- */

@@ -13,6 +13,7 @@
 #include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/bookings/bookings.h"
+#include "daemon/pauses/pauses.h"
 #include "daemon/store/recovery/damage.h"
 #include "daemon/queue/queue.h"
 #include "daemon/queue/overtime.h"
@@ -169,6 +170,33 @@ static void show_warning(struct daemon *d, const struct job *j, bool has_fault, 
     v->reason = handlers_scratch_copy(d, t.buf);
 }
 
+static void add_wait_for_gpu(struct daemon *d, const struct job *j, struct job_view *v)
+{
+    struct now now = clock_now();
+    struct sched_explanation x;
+    handlers_explain(d, j, now, &x);
+    show_expected(d, &x, now, v);
+    if (v->expected_start_wall_us)
+        REASON_ADD(&d->handlers->why, REASON_PAUSE_CONTINUES,
+                   .from_wall_us = v->expected_start_wall_us);
+    else if (!job_is_paused_for_other(j))
+        reason_join(&d->handlers->why, REASON_ALSO, &x.reason);
+}
+
+static void show_pause(struct daemon *d, const struct job *j, struct job_view *v)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    struct reason *why = &d->handlers->why;
+    if (!pauses_reason(j, why))
+        return;
+    if (job_is_released(j) && !j->paused_by_owner)
+        add_wait_for_gpu(d, j, v);
+    v->why = why;
+    jobs_name_array_tasks(d, why);
+    format_reason(&t, why, clock_now());
+    v->reason = handlers_scratch_copy(d, t.buf);
+}
+
 static void show_suggestion(struct daemon *d, struct job_view *v)
 {
     auto_free char *options = auto_sizing_suggestion(d, v);
@@ -217,6 +245,8 @@ void handlers_view_live(struct daemon *d, const struct job *j, bool explain, str
         v->reason = handlers_scratch_copy(d, bypass);
     auto_free char *fault = faults_warning(j);
     show_warning(d, j, fault != NULL, v);
+    if (v->paused)
+        show_pause(d, j, v);
     if (fault)
         v->reason = handlers_scratch_copy(d, fault);
     if (v->why)

@@ -351,6 +351,19 @@ static void why_useful_gpus(struct daemon *d, const struct request *r, struct no
         v->terms[first_row + i].redundant = !is_of_use(&inv->gpus[i], r);
 }
 
+void why_released(struct daemon *d, const struct job *j, struct why_view *v)
+{
+    struct sched_explanation x;
+    struct now now = clock_now();
+    struct request home = job_as_scheduled(j).request;
+    handlers_explain(d, j, now, &x);
+    why_add_reason(v, "waits", &x.reason, now);
+    why_place(d, j, &x, false, now, v);
+    why_useful_gpus(d, &home, now, v);
+    for (size_t i = 0; i < v->term_count; i++)
+        name_array_tasks(d, &v->terms[i], now);
+}
+
 void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
 {
     struct sched_explanation x;

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "daemon/health/closures.h"
 #include "daemon/health/internal.h"
+#include "daemon/health/pause_checks.h"
 #include "daemon/users/users.h"
 #include "core/proto/health_request.h"
 #include "base/parse/config_warning.h"
@@ -140,6 +141,7 @@ void health_add_warnings(const struct daemon *d, struct config_warnings *ret)
                                 m->row.ordinal);
     }
     cuda_checks_add_warnings(d, ret);
+    pause_checks_add_warnings(d, ret);
 }
 
 /* ---- operator actions ---- */

@@ -28,7 +28,7 @@ static bool loses_slices(const struct inventory_gpu *c)
 
 static bool is_empty(struct daemon *d, const struct inventory_gpu *c)
 {
-    if (unmanaged_process_on(&c->gpu, NULL))
+    if (unmanaged_process_on(&c->gpu, NULL) || c->paused_count)
         return false;
     bool is_idle = inventory_gpu_free(c) || unlisted_is_only_holder(c); /* a reset may free that */
     return c->pool == POOL_QUEUE && is_idle && !c->reserved[0] && !loses_slices(c) &&

@@ -11,17 +11,21 @@
 #include "base/log.h"
 #include "base/macros.h"
 #include "base/strv.h"
+#include "core/gpu/shared_gpu_capacity.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_faults.h"
 #include "daemon/attempts/systemd_units.h"
 #include "daemon/children/children.h"
 #include "daemon/health/internal.h"
+#include "daemon/health/pause_checks.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "host/driver/create_device_nodes.h"
 
 #define LIMIT_US (30 * CLOCK_SECOND)
-#define RECHECK_US CLOCK_MINUTE /* of an error that does not close the GPU */
+#define RECHECK_US CLOCK_MINUTE              /* of an error that does not close the GPU */
+#define PAUSE_WAIT_US (15 * CLOCK_SECOND)    /* of jobs, for a check that also tries a pause */
+#define PAUSE_ROOM_BYTES (UINT64_C(2) << 30) /* for that one's probe */
 #define OUTPUT_BYTES 1024
 #define END_WAIT_MS 2000
 /* A unit of systemd itself. It loads the module, which divvyd's own unit may not. */
@@ -32,6 +36,7 @@ struct target {
     char uuid[GPU_UUID_SIZE];
     uint32_t minor, gi, ci;
     bool context; /* the check creates one */
+    bool pause;   /* it tries one */
 };
 
 /* ---- one check ---- */
@@ -102,6 +107,9 @@ static void take_result(const struct gpu_record *m, struct cuda_check *k, const 
     bool had_cause = k->found.cause;
     /* Elsewhere, a job's user may have access that the check lacks. */
     bool denied = k->daemon->private_root && output && strstr(output, CUDA_DENIED_REPORT);
+    auto_free char *pause = reported(output, CUDA_PAUSE_REPORT);
+    if (k->pause.is_running)
+        pause_checks_take_result(k->daemon, m, pause);
     read_output(k, output, denied);
     struct cuda_observation o = { .code = k->code,
                                   .uvm_loaded = driver_uvm_is_loaded(k->daemon->paths.driver_root),
@@ -184,6 +192,18 @@ static bool is_idle(const struct daemon *d, const struct gpu *c, const struct ta
     return gpu_memory_attributable(c) && !has_launched_job(d, c, r);
 }
 
+/* A busy shared GPU is never idle, but may have memory that no share needs. */
+static bool should_try_pause(struct daemon *d, const struct gpu_record *m)
+{
+    if (!pause_checks_due(d, m) || !gpu_memory_attributable(&m->last))
+        return false;
+    const struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_current_inventory(d), m->row.uuid);
+    if (!c || !c->share_count)
+        return is_idle(d, &m->last, &(struct target){ .gi = NOT_AN_INSTANCE });
+    uint64_t taken_bytes = inventory_committed_bytes(c, INT64_MIN) + inventory_borrowed_bytes(c);
+    return taken_bytes + PAUSE_ROOM_BYTES <= sharing_capacity_bytes(&c->gpu);
+}
+
 /*
  * In MIG mode CUDA starts only on a slice, so the targets are the healthy slices. Returns false if
  * there is none at index `i`.
@@ -261,7 +281,7 @@ static char **command_for(const struct daemon *d, const struct target *r, bool a
 {
     const char *supervisor = d->paths.supervisor;
     const char *nvml = getenv("DIVVY_NVML");
-    const uint32_t numbers[] = { r->minor, r->gi, r->ci, await_uvm, r->context };
+    const uint32_t numbers[] = { r->minor, r->gi, r->ci, await_uvm, r->context, r->pause };
     auto_free char *program =
         text_fmt("%.*s/divvy-check-cuda", (int)(strrchr(supervisor, '/') - supervisor), supervisor);
     char **words = NULL;
@@ -295,6 +315,7 @@ static void start_child(struct daemon *d, const struct gpu_record *m, struct hea
     strv_free(words);
     k->due = false;
     k->creates_context = r->context;
+    k->pause.is_running = r->pause;
     k->started_boot_us = clock_now().boot_us;
     text_fit(k->target, sizeof k->target, r->uuid);
     log_line(LOG_TRACE, "gpu%" PRIu32 ": checking that CUDA starts", m->row.ordinal);
@@ -327,7 +348,8 @@ bool cuda_checks_delay_reconfig(const struct daemon *d)
 {
     for (size_t i = 0; i < d->health->count; i++) {
         const struct cuda_check *k = &d->health->list[i]->cuda;
-        if (k->end && clock_now().boot_us < k->started_boot_us + FAULTS_CUDA_WAIT_US)
+        int64_t wait_us = k->pause.is_running ? PAUSE_WAIT_US : FAULTS_CUDA_WAIT_US;
+        if (k->end && clock_now().boot_us < k->started_boot_us + wait_us)
             return true;
     }
     return false;
@@ -377,6 +399,9 @@ static void start_if_possible(struct daemon *d, const struct gpu_record *m, stru
     k->pauses_queue = k->pauses_queue && has_pending_jobs(d);
     if (!k->wait_until_boot_us && (!k->failures || (r.context && !cuda_check_closes_gpu(k))))
         k->wait_until_boot_us = clock_now().boot_us + FAULTS_CUDA_WAIT_US;
+    r.pause = !k->found.cause && should_try_pause(d, m);
+    if (r.pause)
+        k->wait_until_boot_us = clock_now().boot_us + PAUSE_WAIT_US;
     bool uvm_loaded = driver_uvm_is_loaded(d->paths.driver_root);
     /* One child at a time loads the module. */
     if (!step_is_running(d, m) && (uvm_loaded || !cuda_checks_delay_reconfig(d)))
@@ -426,7 +451,7 @@ static void update_gpu(struct daemon *d, const struct gpu_record *m)
     } else if (k->end) {
         if (is_in_the_way(m, p))
             subprocess_stop(k->fd);
-    } else if (k->due ||
+    } else if (k->due || (!k->found.cause && should_try_pause(d, m)) ||
                ((k->found.cause || k->overruled) && clock_now().boot_us >= k->again_boot_us)) {
         start_if_possible(d, m, p);
     }

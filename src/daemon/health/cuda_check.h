@@ -10,7 +10,7 @@
  *     every few seconds                while the check fails
  *
  * It calls cuInit. Once several jobs have failed, it also creates a context, if the GPU or one of
- * its slices is idle.
+ * its slices is idle. It also tries a pause, where one is due (pause_checks.h).
  *
  * A failure quarantines the GPU in the inventory until a later check does not fail, or an operator
  * overrules it. A check that hangs or cannot be made is unknown, and the GPU accepts jobs. Only

@@ -6,6 +6,7 @@
 #include "base/parse/config_warning.h"
 #include "core/messages/health.h"
 #include "daemon/health/internal.h"
+#include "daemon/health/pause_checks.h"
 
 bool cuda_check_closes_gpu(const struct cuda_check *k)
 {
@@ -61,6 +62,8 @@ void cuda_check_put_json(const struct health_record *p, const struct gpu_record 
 {
     const struct cuda_check *k = &p->cuda;
     json_put(j, "cuda", m->row.pool == POOL_QUEUE ? check_to_json(k) : json_null());
+    bool is_checked = m->row.pool == POOL_QUEUE && k->daemon;
+    json_put(j, "pause", is_checked ? pause_checks_to_json(k->daemon, m) : json_null());
     if (cuda_check_state(k) <= p->health.state)
         return;
     json_put_text(j, "state", health_state_name(cuda_check_state(k)));

@@ -18,6 +18,14 @@ struct slice_health {
     struct health health;
 };
 
+/* The part of the CUDA check that tries a pause (pause_checks.h). */
+struct pause_check {
+    bool is_running;
+    char settled_for[32]; /* the driver version for which it needs no more try */
+    int64_t again_boot_us;
+    char failure[160];
+};
+
 /* The CUDA check of one GPU (cuda_check.h). */
 struct cuda_check {
     struct daemon *daemon;      /* NULL until the first cuda_checks_tick */
@@ -46,6 +54,7 @@ struct cuda_check {
     uint32_t failures;     /* consecutive */
     int64_t since_wall_us; /* the first of them */
     int64_t again_boot_us; /* the retry after the last */
+    struct pause_check pause;
 };
 
 /* The faults and the health of one GPU. */

@@ -3,6 +3,7 @@
 
 #include "base/macros.h"
 #include "daemon/jobs/internal.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/jobs/readmission.h"
 
 #include "daemon/jobs/auto_sizing.h"
@@ -41,6 +42,8 @@ bool job_is_under_way(const struct job *j)
 
 int64_t job_clock_start_us(const struct job *j)
 {
+    if (job_is_away(j))
+        return clock_now().boot_us - j->attempt->pause->run_us - j->earlier_run_us;
     return j->attempt->started_boot_us - j->earlier_run_us;
 }
 
@@ -54,6 +57,8 @@ int64_t job_attempt_run_us(const struct job *j, struct now now)
     const struct attempt *a = j->attempt;
     if (!a->started_boot_us)
         return a->ran_before_reboot_us;
+    if (job_is_away(j))
+        return a->pause->run_us;
     int64_t end_us = a->exit.ended_boot_us ? a->exit.ended_boot_us : now.boot_us;
     return MAX_OF(end_us - a->started_boot_us, 0);
 }

@@ -8,6 +8,7 @@
 #include "base/parse/json_writer.h"
 #include "core/job/job_json.h"
 #include "daemon/jobs/notes/task_record.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/store/history/run_origins.h"
 #include "daemon/store/preemptions.h"
 
@@ -133,6 +134,10 @@ static int64_t held_us(const struct attempt *a, bool ended, struct now now, int6
     if (a->ran_before_reboot_us) {
         *ret_to_wall_us = a->started_wall_us + a->ran_before_reboot_us;
         return a->ran_before_reboot_us;
+    }
+    if (a->pause && a->pause->away) {
+        *ret_to_wall_us = now.wall_us;
+        return a->pause->run_us;
     }
     int64_t end = ended && a->exit.ended_boot_us ? a->exit.ended_boot_us : now.boot_us;
     if (a->stuck_boot_us)

@@ -10,6 +10,7 @@
 
 #include "core/sched/overtime/overtime.h"
 #include "core/sched/services/sched_services.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/jobs/ram_record.h"
 #include "daemon/reconfig/reconfig.h"
 
@@ -53,6 +54,7 @@ void attempt_free(struct job *j)
         (void)close(a->clearing.output_fd); /* the helper can safely keep running */
     apply_done(&a->reconfig.apply);
     share_records_free(j);
+    pause_record_free(j);
     if (a->ram)
         cgroup_done(&a->ram->cgroup);
     free(a->ram);
@@ -68,7 +70,7 @@ void attempt_free(struct job *j)
     j->attempt = NULL;
 }
 
-static struct holder job_holder(const struct job *j, uint32_t task)
+struct holder job_holder(const struct job *j, uint32_t task)
 {
     const struct attempt *a = j->attempt;
     struct holder h =
@@ -84,6 +86,8 @@ static struct holder job_holder(const struct job *j, uint32_t task)
     int64_t expected_us = a->shares ? a->shares->expected_boot_us : 0;
     int64_t most_us = job_reserved_us(&j->facts);
     int64_t clock_start_us = h.since_boot_us - j->earlier_run_us;
+    if (job_is_away(j))
+        clock_start_us = job_clock_start_us(j) + pause_return_us(a->pause->request.gpu_bytes);
     if (most_us)
         h.until_boot_us = (expected_us ? expected_us : clock_start_us) + most_us;
     if (job_is_replica(&j->facts))
@@ -91,7 +95,8 @@ static struct holder job_holder(const struct job *j, uint32_t task)
     if (j->passed_reservation && job_lacks_time(&j->facts)) /* the reservation stays as it is */
         h.until_boot_us = j->booking ? sched_booked_until_us(j->daemon->sched, j->id)
                                      : clock_start_us + job_nominal_us(&j->facts);
-    if (j->state == JOB_ENDING || a->preempted_for) /* about to be released */
+    if (j->state == JOB_ENDING || a->preempted_for ||
+        job_is_paused_for_other(j)) /* about to be released */
         h.until_boot_us = clock_now().boot_us;
     return h;
 }

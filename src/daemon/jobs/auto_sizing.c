@@ -8,6 +8,7 @@
 #include "core/sharing/pytorch_peaks.h"
 #include "core/sched/node/ram_growth.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/jobs/stuck.h"
 #include "daemon/jobs/internal.h"
 #include "daemon/jobs/job_log.h"
@@ -218,7 +219,7 @@ static void set_ram(struct job *task, uint64_t bytes)
     task->needs_mem_bytes = bytes;
     if (task->state == JOB_PENDING)
         job_enqueue(task);
-    else if (task->attempt && !job_is_stuck(task))
+    else if (task->attempt && !job_is_stuck(task) && !job_is_away(task))
         (void)sched_ram_set_used(d->sched, task->id, bytes); /* a cycle follows this job's end */
     if (store_set_why(d->store, &task->facts, task->why, &e) < 0)
         job_log(task, LOG_ERROR, "%s", e.text);
@@ -252,7 +253,7 @@ static void learn_ram(const struct job *j)
 static bool may_have_been_short(const struct job *j, const struct allocation *had,
                                 uint64_t peak_bytes)
 {
-    bool was_resized = j->attempt->shares && j->attempt->shares->booked_us;
+    bool was_resized = j->attempt->shares && j->attempt->shares->booked_us && !j->off_gpu_us;
     if (was_resized && j->gpu_estimate.uneven)
         return true;
     return auto_size_maybe_short(j->gpu_estimate, had, peak_bytes);

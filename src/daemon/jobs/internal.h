@@ -97,6 +97,8 @@ struct jobs {
 
 /* Adds a job to the scheduler. */
 void jobs_queue(struct job *j);
+/* Gives a job that runs in the scheduler no more CPUs and RAM than it had when it started. */
+void job_restore_needs(const struct job *j);
 
 /* ---- job_storage.c ---- */
 

@@ -15,6 +15,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/dependency_counts.h"
 #include "daemon/jobs/notes/notes.h"
+#include "daemon/jobs/off_gpu.h"
 #include "daemon/jobs/readmission.h"
 #include "daemon/jobs/saved_reservations.h"
 #include "daemon/users/users.h"
@@ -113,12 +114,14 @@ int job_set_next(struct job *j, int64_t next_wall_us, bool of_all, struct err *e
 
 bool job_clock_runs(const struct job *j)
 {
-    return j->state == JOB_RUNNING && j->attempt->started_boot_us;
+    return j->state == JOB_RUNNING && j->attempt->started_boot_us && !job_may_be_off_gpu(j);
 }
 
 int64_t job_spent_us(const struct job *j)
 {
-    return job_clock_runs(j) ? clock_now().boot_us - job_clock_start_us(j) : j->earlier_run_us;
+    return j->earlier_run_us + (j->state == JOB_RUNNING && j->attempt->started_boot_us
+                                    ? job_attempt_run_us(j, clock_now())
+                                    : 0);
 }
 
 struct job_time_default job_default_time(struct daemon *d, const struct job_attrs *f)
@@ -157,7 +160,10 @@ static int apply_limit(struct job *j, const struct job_attrs *f, struct err *e)
         return r;
     j->facts = *f;
     struct sched_job scheduled = job_as_scheduled(j);
-    sched_change_time_limit(d->sched, &scheduled);
+    if (job_is_away(j))
+        off_gpu_reschedule(j);
+    else
+        sched_change_time_limit(d->sched, &scheduled);
     gpus_changed(d);
     j->attempt->limit = true;
     job_defer_action(j);

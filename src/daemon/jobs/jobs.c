@@ -13,6 +13,7 @@
 #include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/dependency_counts.h"
 #include "daemon/jobs/job_log.h"
+#include "daemon/jobs/off_gpu.h"
 #include "daemon/jobs/readmission.h"
 #include "daemon/jobs/saved_preemptions.h"
 #include "daemon/jobs/saved_reservations.h"
@@ -121,12 +122,15 @@ struct sched_job job_as_scheduled(const struct job *j)
     s.order = auto_sizing_order(j);
     if (j->retried)
         take_position_of_retry(j, &s);
+    if (job_is_away(j))
+        off_gpu_adapt_request(j, &s);
     return s;
 }
 
 void jobs_queue(struct job *j)
 {
-    auto_sizing_on_queued(j);
+    if (!j->attempt || !j->attempt->pause)
+        auto_sizing_on_queued(j);
     if (j->state == JOB_PENDING)
         job_time_on_bound(&j->facts, job_pending_bound_us(j));
     struct sched_job s = job_as_scheduled(j);
@@ -138,6 +142,12 @@ void job_start_in_scheduler(const struct job *j, int64_t since_us)
 {
     const struct placement *p = j->tenant ? NULL : &j->attempt->place;
     sched_start(j->daemon->sched, j->id, p, p ? placement_cost_ppm(j->daemon, p) : 0, since_us);
+}
+
+void job_restore_needs(const struct job *j)
+{
+    struct sched_amount had = { .cpu_milli = j->needs_cpu_milli, .mem_bytes = j->needs_mem_bytes };
+    sched_node_restore(j->daemon->sched, j->id, had);
 }
 
 struct job *jobs_add(struct daemon *d, const struct job_row *row)
@@ -178,30 +188,24 @@ static int64_t charged_since(const struct attempt *a, int64_t placed_wall_us, st
 /* Loads an attempt that was active when the previous divvyd exited. */
 static void load_attempt(struct job *j, const struct attempt_row *row)
 {
-    struct daemon *d = j->daemon;
     bool this_boot = strcmp(row->boot_id, clock_boot_id()) == 0;
     struct attempt *a = attempt_new(j, row->attempt, &row->place);
     port_reserve(j);
     a->placed_boot_us = this_boot ? row->placed_boot_us : 0;
-    a->started_boot_us = this_boot ? row->started_boot_us : 0;
+    int64_t started_us = row->started_boot_us + j->off_gpu_us;
+    a->started_boot_us = this_boot ? started_us : 0;
     a->started_wall_us = row->started_wall_us;
     a->exit = row->exit;
     a->stopped_by = row->stop;
     a->samples = row->samples;
     a->samples.sampled_boot_us = this_boot ? row->samples.sampled_boot_us : 0;
-    if (!this_boot && row->started_boot_us && row->samples.sampled_boot_us > row->started_boot_us)
-        a->ran_before_reboot_us = row->samples.sampled_boot_us - row->started_boot_us;
+    if (!this_boot && row->started_boot_us && row->samples.sampled_boot_us > started_us)
+        a->ran_before_reboot_us = row->samples.sampled_boot_us - started_us;
     a->idle.cpu_us = -1;
     a->fault = row->fault;
     a->fault.boot_us = this_boot ? row->fault.boot_us : 0;
     a->samples_peak_saved = row->samples.mem_peak_bytes;
     a->since_boot_us = charged_since(a, row->placed_wall_us, clock_now());
-    job_start_in_scheduler(j, a->since_boot_us);
-    sched_node_restore(
-        d->sched, j->id,
-        (struct sched_amount){ .cpu_milli = j->needs_cpu_milli, .mem_bytes = j->needs_mem_bytes });
-    if (j->state == JOB_ENDING)
-        sched_mark_leaving(d->sched, j->id);
 }
 
 static int load_job(const struct job_row *row, void *arg)
@@ -236,12 +240,27 @@ static int load_recent_jobs(struct daemon *d, struct err *e)
     return r < 0 ? r : 0;
 }
 
-static int load_share_records(struct daemon *d, struct err *e)
+static void restore_in_scheduler(struct job *j)
 {
-    int r = 0;
-    for (size_t i = 0; r == 0 && i < d->jobs->active_count; i++)
-        r = share_records_load(d->jobs->active[i], e);
-    return r;
+    job_start_in_scheduler(j, j->attempt->since_boot_us);
+    job_restore_needs(j);
+    if (j->state == JOB_ENDING || job_is_paused_for_other(j))
+        sched_mark_leaving(j->daemon->sched, j->id);
+    share_records_correct_service(j);
+}
+
+static int load_records(struct job *j, struct err *e)
+{
+    int r = pause_record_load(j, e);
+    if (r >= 0)
+        r = share_records_load(j, e);
+    if (r < 0)
+        return r;
+    if (job_is_away(j))
+        off_gpu_reschedule(j);
+    else
+        restore_in_scheduler(j);
+    return 0;
 }
 
 static int count_queue_gpu(const struct gpu_row *row, void *arg)
@@ -280,10 +299,10 @@ int jobs_load(struct daemon *d, struct err *e)
         r = eligibility_load(d, e);
     if (r == 0)
         r = store_each_live_job(d->store, load_job, d, e);
+    for (size_t i = 0; r == 0 && i < d->jobs->active_count; i++)
+        r = load_records(d->jobs->active[i], e);
     if (r == 0 && policy.long_jobs.spare_auto)
         r = load_recent_jobs(d, e);
-    if (r == 0)
-        r = load_share_records(d, e);
     readmission_request_all(d);
     gpus_changed(d);
     return r;
@@ -350,8 +369,8 @@ static void correct_start_time(struct job *j, struct now now)
 {
     struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
-    struct now at = { .boot_us = a->started_boot_us,
-                      .wall_us = now.wall_us - (now.boot_us - a->started_boot_us) };
+    struct now at = { .boot_us = a->started_boot_us - j->off_gpu_us };
+    at.wall_us = now.wall_us - (now.boot_us - at.boot_us);
     int64_t off_us = at.wall_us - a->started_wall_us;
     if (!a->started_boot_us || (off_us > -CLOCK_SECOND && off_us < CLOCK_SECOND))
         return;
@@ -391,7 +410,16 @@ void job_save_usage(const struct job *j, struct now now)
         log_line(LOG_ERROR, "cannot record the usage of %s: %s", j->account, e.text);
 }
 
-/* The scheduler does not know a stuck job, and only takes a running one back into the queue. */
+/* The next attempt has not been paused. */
+static void forget_time_off(struct job *j)
+{
+    struct err e = ERR_INIT;
+    j->off_gpu_us = j->left_wall_us = 0;
+    if (store_set_why(j->daemon->store, &j->facts, j->why, &e) < 0)
+        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+}
+
+/* The scheduler does not know a job that was stuck or away, and only takes a running one back into the queue. */
 static void return_to_scheduler(struct job *j, struct now now)
 {
     jobs_queue(j);
@@ -404,6 +432,7 @@ static void leave_attempt(struct job *j, struct now now)
     struct daemon *d = j->daemon;
     struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
+    bool is_unscheduled = off_gpu_close(j) || a->stuck_boot_us;
     int64_t end = a->exit.ended_boot_us ? a->exit.ended_boot_us : now.boot_us;
     if (a->stuck_boot_us)
         end = a->stuck_boot_us;
@@ -424,12 +453,14 @@ static void leave_attempt(struct job *j, struct now now)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     if (ledger_add_attempt(j, outcome, now, &e) < 0)
         log_line(LOG_ERROR, "cannot record the history of job %" PRIu64 ": %s", j->id, e.text);
-    if (a->stuck_boot_us && j->state == JOB_PENDING)
+    if (a->pause && j->state == JOB_PENDING)
+        forget_time_off(j);
+    if (is_unscheduled && j->state == JOB_PENDING)
         return_to_scheduler(j, now);
     if (j->state == JOB_PENDING && !j->moving && has_changed_time(j))
         reset_time_limit(j);
     if (j->state == JOB_PENDING)
-        sched_requeue(d->sched, j->id, a->stuck_boot_us ? now.boot_us : end);
+        sched_requeue(d->sched, j->id, is_unscheduled ? now.boot_us : end);
     else
         sched_end(d->sched, j->id, end);
     job_save_usage(j, now);

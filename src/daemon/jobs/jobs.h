@@ -96,7 +96,8 @@ struct attempt {
     uint32_t number;
     struct placement place;
     int64_t placed_boot_us;
-    int64_t started_boot_us, started_wall_us; /* 0: not started (boot time: or not in this boot) */
+    /* 0: not started, or for the first, not in this boot. A pause can move that (off_gpu.h). */
+    int64_t started_boot_us, started_wall_us;
     int64_t since_boot_us;        /* start of charging; set only if loaded from the database */
     int64_t ran_before_reboot_us; /* until its last saved sample; 0 if it is of this boot */
     /* when its supervisor, which may not hold the lock yet, was launched; 0: none */
@@ -105,7 +106,6 @@ struct attempt {
     bool launch;  /* after the commit: create the job directory and start the supervisor */
     bool stop;    /* after the commit: write the `stop` file */
     bool limit;   /* after the commit: send the time limit to the supervisor */
-    bool pause;   /* after the commit: tell the supervisor whether the job is paused */
     bool remove;  /* after the commit: remove the job directory */
     bool faulted; /* one of its GPUs failed: the time is not charged */
     struct attempt_fault fault;     /* last fault on one of its allocations */
@@ -146,6 +146,7 @@ struct attempt {
     bool knows_move_facts;        /* both were read for queue/moves.h */
     struct attempt_mps mps;
     struct attempt_cuda cuda;
+    struct pause_record *pause;   /* owned, or NULL */
     struct ram_record *ram;       /* owned, or NULL */
     struct share_records *shares; /* owned, or NULL */
     struct share_overuse gpu_oom; /* the overuse for which one of its processes was last killed */
@@ -320,7 +321,7 @@ int64_t job_bound_us(const struct job *j, int64_t stated_us, int64_t start_wall_
 int64_t job_pending_bound_us(const struct job *j);
 /* The run time so far, which does not count when a new limit is judged as long. */
 int64_t job_spent_us(const struct job *j);
-/* True if the job is running, and the boot time of its start is known. */
+/* True if the job is running, has not left its GPU, and the boot time of its start is known. */
 bool job_clock_runs(const struct job *j);
 /* True if a scheduling cycle has seen the GPUs and all changes so far. */
 bool jobs_schedule_is_current(const struct daemon *d);
@@ -342,6 +343,8 @@ void attempt_free(struct job *j);
 void port_choose(struct job *j);
 /* Releases the attempt's resources. The record is freed with its directory, after the commit. */
 void attempt_retire(struct job *j);
+/* The job as the holder of that task's allocation. */
+struct holder job_holder(const struct job *j, uint32_t task);
 /* Marks the jobs' allocations in a new inventory. */
 void jobs_mark_allocations(struct daemon *d);
 
@@ -425,7 +428,7 @@ void preempt_record(const struct job *j, uint64_t by, const char *user);
 
 /* Adds the job's ended attempt to the history and to the daily usage totals. */
 int ledger_add_attempt(struct job *j, enum job_state outcome, struct now now, struct err *e);
-/* Before a resize: adds the usage at the attempt's present size to the daily totals. */
+/* Before a resize or a pause: adds the usage at the attempt's present size to the daily totals. */
 int ledger_close_period(struct job *j, struct now now, struct err *e);
 /* Wall time at which the attempt ended, which may be well before divvyd noticed. */
 int64_t ledger_ended_wall_us(const struct attempt *a, struct now now);
@@ -464,6 +467,9 @@ uint64_t node_memory(const struct daemon *d);
 uint64_t node_cpu_milli(const struct daemon *d);
 /* Sets the scheduler's node limits. Per-GPU defaults count only if cgroups enforce them. */
 void node_policy(const struct daemon *d, struct sched_policy *p);
+/* The RAM of stuck jobs, and of paused jobs' copies. Before a cycle, node_tick sets it aside. */
+uint64_t node_unscheduled_bytes(const struct daemon *d);
+void node_tick(struct daemon *d);
 void node_view(struct daemon *d, struct daemon_view *v);
 /*
  * Fills in the CPUs and RAM that a job needs: actual if it runs, else the minimum. Leaves `ret`

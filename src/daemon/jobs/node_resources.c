@@ -1,5 +1,6 @@
 /* The CPUs and RAM that the node offers to jobs. */
 #include "daemon/daemon.h"
+#include "core/sched/node/ram_growth.h"
 #include "daemon/gpus/gpus.h"
 
 #include <fcntl.h>
@@ -13,6 +14,8 @@
 #include "core/gpu/unified_memory.h"
 #include "config/sched_policy.h"
 #include "core/sched/node/dominant_share.h"
+#include "daemon/jobs/off_gpu.h"
+#include "daemon/jobs/stuck.h"
 
 #define JOBS_PER_CPU 4 /* default limit for jobs without a GPU */
 #define QUOTA_FILE_MAX 64
@@ -77,6 +80,21 @@ void node_policy(const struct daemon *d, struct sched_policy *p)
     p->node.mem_shares = p->node.mem_shares && d->cgroup_root[0];
 }
 
+uint64_t node_unscheduled_bytes(const struct daemon *d)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        const struct job *j = jobs_active(d, i);
+        bytes += job_is_stuck(j) ? j->needs_mem_bytes : off_gpu_ram_bytes(j);
+    }
+    return bytes;
+}
+
+void node_tick(struct daemon *d)
+{
+    d->schedule |= sched_ram_set_unavailable(d->sched, node_unscheduled_bytes(d));
+}
+
 void node_view(struct daemon *d, struct daemon_view *v)
 {
     struct sched_policy p = policy_from_config(&d->config);
@@ -84,14 +102,15 @@ void node_view(struct daemon *d, struct daemon_view *v)
     node_policy(d, &p);
     v->mem_bytes = p.node.mem_bytes;
     v->cpu_milli = p.node.cpu_milli;
-    v->mem_used_bytes = used.mem_bytes;
+    v->mem_used_bytes = used.mem_bytes + (p.node.mem_bytes ? node_unscheduled_bytes(d) : 0);
     v->cpu_used_milli = used.cpu_milli;
 }
 
 void node_count_job(struct daemon *d, uint64_t id, struct job_attrs *ret)
 {
     struct sched_amount needs;
-    if (!sched_node_needs(d->sched, gpus_cached_inventory(d), id, &needs))
+    const struct job *j = jobs_find(d, id);
+    if ((j && job_is_away(j)) || !sched_node_needs(d->sched, gpus_cached_inventory(d), id, &needs))
         return;
     ret->needs_mem_bytes = needs.mem_bytes;
     ret->needs_cpu_milli = needs.cpu_milli;

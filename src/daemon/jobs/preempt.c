@@ -9,14 +9,14 @@
 #include "core/sched/preemption_backoff.h"
 #include "daemon/jobs/futile_stops.h"
 #include "daemon/jobs/jobs.h"
-#include "daemon/jobs/stop.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/store/preemptions.h"
 
-/* The preemption mode of the job's QOS. Without a QOS, it is never preempted. */
+/* Only preempt_shares and preempt_las choose a job whose QOS is not defined. */
 static enum qos_preempt preempt_mode(const struct job *j)
 {
     const struct qos *q = divvyd_config_qos(&j->daemon->config, j->qos);
-    return q ? q->preempt : PREEMPT_NEVER;
+    return q ? q->preempt : PREEMPT_PAUSE;
 }
 
 void preempt_record(const struct job *j, uint64_t by, const char *user)
@@ -39,10 +39,14 @@ static void stop(struct job *j, const struct job *waiting)
     text_fit(c.user, sizeof c.user, waiting->user);
     text_fit(c.text, sizeof c.text, waiting->name);
     reason_add(&why, &c);
+    if (j->state != JOB_PREPARING) {
+        job_make_room(j, &s, &why, preempt_mode(j) == PREEMPT_PAUSE);
+        return;
+    }
     j->attempt->preempted_for = waiting->id;
     if (job_awaits_memory(j)) /* it gives up its placement with the next inventory */
         gpus_changed(j->daemon);
-    else if (j->state == JOB_PREPARING || job_stop(j, &s, &why, NULL) == 0)
+    else
         preempt_record(j, waiting->id, waiting->user);
 }
 

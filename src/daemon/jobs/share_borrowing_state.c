@@ -66,7 +66,7 @@ static void item_from_json(const json_t *item, struct share_record *ret)
 void share_records_save(struct job *j)
 {
     struct err e = ERR_INIT;
-    const struct share_records *r = j->attempt->shares;
+    const struct share_records *r = share_records_get(j);
     auto_json json_t *all = json_object();
     json_t *items = json_array();
     json_put(all, "items", items);
@@ -115,7 +115,7 @@ static bool is_valid(const json_t *all, size_t count)
 int share_records_load(struct job *j, struct err *e)
 {
     auto_json json_t *all = NULL;
-    if (!has_share(&j->attempt->place))
+    if (!has_share(&j->attempt->place) && !j->attempt->pause)
         return 0;
     auto_free char *key = key_of(j);
     int code = store_meta_json(j->daemon->store, key, "the stored GPU shares of a job", &all, e);
@@ -131,10 +131,16 @@ int share_records_load(struct job *j, struct err *e)
     r->booked.requested = r->booked.held = (double)number(all, "held_gpu_us");
     r->booked.compute = (double)number(all, "compute_gpu_us");
     r->booked.mem = (double)number(all, "mem_gpu_us");
-    double at_this_size = (double)charge_dominant_ppm(&j->attempt->place) / PPM;
-    sched_correct_service(j->daemon->sched, j->id,
-                          r->booked.held - at_this_size * (double)r->booked_us);
     return 0;
+}
+
+void share_records_correct_service(const struct job *j)
+{
+    const struct share_records *r = j->attempt->shares;
+    double at_this_size = (double)charge_dominant_ppm(&j->attempt->place) / PPM;
+    if (r)
+        sched_correct_service(j->daemon->sched, j->id,
+                              r->booked.held - at_this_size * (double)r->booked_us);
 }
 
 int share_records_restore_size(struct job *j, struct err *e)

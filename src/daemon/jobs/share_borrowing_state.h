@@ -1,8 +1,8 @@
 /*
  * share_borrowing_state.h - the state of an attempt whose GPU shares borrow memory or were resized.
  *
- * Other attempts have no record, unless they need a margin or wait for memory. A job that is placed
- * on a GPU where any attempt has a record stays `preparing` until sharing/borrowing.h finds that no
+ * Other attempts have no record, unless they need a margin, wait for memory, or have left their GPU for
+ * a pause. A job that is placed on a GPU where any attempt has a record stays `preparing` until sharing/borrowing.h finds that no
  * other job can reach its memory. The wait is not charged.
  *
  * Records are stored with the attempt. A higher ceiling is committed before it is enforced, so the
@@ -40,7 +40,7 @@ struct share_records {
     bool waiting;             /* the job is preparing, and lacks only its memory */
     int64_t expected_boot_us; /* its latest start; 0: at once */
     int64_t blocked_boot_us;  /* since when not even a recall would let it start; 0: it would */
-    /* The run time before the last resize, which is already in the usage ledger. */
+    /* The run time before the last resize or pause, which is already in the usage ledger. */
     int64_t booked_us;
     struct usage_totals booked;
     struct limit_helper helper;
@@ -51,6 +51,8 @@ struct share_records {
 struct share_records *share_records_get(struct job *j);
 /* Call after attempt_new, for an attempt that is in the database. */
 int share_records_load(struct job *j, struct err *e);
+/* For a job that has been added to the scheduler as running: counts its earlier sizes there. */
+void share_records_correct_service(const struct job *j);
 /* Resizes a running job to the shares in its stored record, which can be newer after a restore. */
 int share_records_restore_size(struct job *j, struct err *e);
 /* If the write fails, the state is reloaded. */

@@ -5,6 +5,7 @@
 #include "core/sched/bookings/sched_bookings.h"
 #include "core/sched/extension/time_extension.h"
 #include "daemon/jobs/internal.h"
+#include "daemon/jobs/paused.h"
 
 /* Changes with what share_time_may_share depends on. */
 static uint64_t shared_gpus_key(const struct inventory *inv)
@@ -91,7 +92,7 @@ int64_t share_bound_on_new_limit(struct job *j, int64_t limit_us)
     job_time_on_limit_stated(&changed, limit_us, 0);
     a->share_time.stated_us = 0; /* counting begins again */
     a->share_time.ran_us = a->started_boot_us ? clock_now().boot_us - a->started_boot_us : 0;
-    if (!share_time_applies(&changed) || !has_share(j))
+    if (!share_time_applies(&changed) || !has_share(j) || job_is_away(j))
         return 0;
     return free_bound(j, gpus_current_inventory(d), limit_us);
 }

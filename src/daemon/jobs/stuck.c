@@ -2,7 +2,6 @@
 
 #include "base/log.h"
 #include "base/macros.h"
-#include "core/sched/node/ram_growth.h"
 #include "daemon/jobs/internal.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/notes/notes.h"
@@ -100,15 +99,6 @@ void stuck_check(struct job *j, int dir, int64_t until_us)
     leave_scheduler(j, since_us);
     announce(j);
     gpus_changed(j->daemon);
-}
-
-void stuck_tick(struct daemon *d)
-{
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < jobs_active_count(d); i++)
-        if (job_is_stuck(jobs_active(d, i)))
-            bytes += jobs_active(d, i)->needs_mem_bytes;
-    d->schedule |= sched_ram_set_unavailable(d->sched, bytes);
 }
 
 size_t stuck_count(const struct daemon *d)

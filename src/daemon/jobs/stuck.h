@@ -22,8 +22,6 @@ static inline bool job_is_stuck(const struct job *j)
  * time `until_us`: now, or at its exit.
  */
 void stuck_check(struct job *j, int dir, int64_t until_us);
-/* Before a cycle: tells the scheduler how much RAM the stuck jobs were given. */
-void stuck_tick(struct daemon *d);
 size_t stuck_count(const struct daemon *d);
 /* Returns the holder's job if that is stuck, or NULL. */
 const struct job *stuck_job_of(const struct daemon *d, const struct holder *h);

@@ -59,6 +59,10 @@ static void add_holders(const struct daemon *d, const struct inventory_gpu *c, s
             add_holder(d, &p->holder, now, drain);
     for (size_t at = 0; unmanaged_next_awaited(d, c->gpu.uuid, &at, &process);)
         add_holder(d, &process, now, drain);
+    if (c->paused_count) { /* they run one after another, so nothing says for how long */
+        drain->waits = true;
+        drain->ends_boot_us = INT64_MAX;
+    }
 }
 
 struct drain drain_observe(const struct daemon *d, struct now now)

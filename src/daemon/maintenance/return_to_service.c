@@ -135,7 +135,7 @@ int maintenance_reject_gpu(struct daemon *d, uint32_t ordinal, const char *why, 
     struct gpu_record *c = gpu ? gpus_find(d, gpu->gpu.uuid) : NULL;
     if (!c)
         return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus lists the GPUs", ordinal);
-    if (inventory_gpu_closed(gpu) != GPU_OPEN || !inventory_gpu_free(gpu))
+    if (inventory_gpu_closed(gpu) != GPU_OPEN || !inventory_gpu_unneeded(gpu))
         return err_set(e, -EBUSY, "gpu%u is not idle, or takes no jobs; divvy gpus shows why",
                        ordinal);
     keep_quarantined(d, c, why, true);

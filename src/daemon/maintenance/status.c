@@ -54,6 +54,18 @@ static void add_other_processes(const struct daemon *d, const struct inventory_g
     }
 }
 
+static void add_paused(const struct inventory_gpu *c, json_t *list)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (!c->paused_count)
+        return;
+    text_addf(&t, "gpu%u: paused ", c->gpu.ordinal);
+    holder_add_text(&t, &c->paused, (struct now){});
+    if (c->paused_count > 1)
+        text_addf(&t, ", and %u more", c->paused_count - 1);
+    json_add(list, json_string(t.buf));
+}
+
 /* The holders that draining waits for, and any unmanaged processes. */
 static json_t *holders(const struct daemon *d)
 {
@@ -75,8 +87,10 @@ static json_t *holders(const struct daemon *d)
             /* on failure the list is only shorter */
             (void)json_array_append_new(list, json_string(t.buf));
         }
-        if (maintenance_has(d->maintenance, c->gpu.uuid))
+        if (maintenance_has(d->maintenance, c->gpu.uuid)) {
+            add_paused(c, list);
             add_other_processes(d, c, list);
+        }
     }
     return list;
 }

@@ -35,7 +35,7 @@ static bool can_be_partitioned(const struct inventory_gpu *c)
 {
     return c->gpu.mig_capable && gpu_mode_allows_slices(c->mode) && !c->gpu.slice_count &&
            !mig_obstacle_forbids_all(c->gpu.mig_obstacle) && inventory_gpu_closed(c) == GPU_OPEN &&
-           inventory_gpu_free(c);
+           inventory_gpu_unneeded(c);
 }
 
 json_t *verified_models_pending(struct daemon *d)

@@ -11,9 +11,9 @@
 #include "daemon/daemon.h"
 #include "daemon/jobs/futile_stops.h"
 #include "daemon/jobs/job_log.h"
-#include "daemon/jobs/jobs.h"
-#include "daemon/jobs/stop.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/maintenance/maintenance.h"
+#include "daemon/pauses/pauses.h"
 #include "daemon/store/job_update.h"
 
 /* A job is warned this long before a window. */
@@ -83,8 +83,10 @@ static void add_warning(struct reason *r, const struct job *j, const struct over
 {
     struct reason_clause c = clause_of(REASON_OVERTIME_WARNING, need);
     c.until_wall_us = reason_timestamp(job_clock_start_us(j) + stop_us, now);
-    if (need->cause && stop_us)
-        reason_add(r, &c);
+    if (!need->cause || !stop_us)
+        return;
+    c.max = need->cause != OVERTIME_MAINTENANCE && pauses_find_obstacle(j) == PAUSE_POSSIBLE;
+    reason_add(r, &c);
 }
 
 bool overtime_warning(const struct job *j, struct now now, struct reason *ret)
@@ -175,7 +177,7 @@ static bool passes(const struct job *j, int64_t since_us, bool any)
 bool overtime_passes_reservation(const struct job *j, bool in_booking, struct now now)
 {
     return job_can_yield(&j->facts, in_booking) &&
-           passes(j, now.boot_us - j->earlier_run_us, in_booking);
+           passes(j, now.boot_us - job_spent_us(j), in_booking);
 }
 
 /* Once nobody has reserved its GPU, the job is like any other without --time. */
@@ -221,6 +223,8 @@ static bool tell_scheduler(const struct job *j, struct now now)
     if (is_subject(j))
         o = state_of(j, now);
     o.started_wall_us = j->attempt->started_wall_us ? j->attempt->started_wall_us : now.wall_us;
+    if (j->attempt->pause)
+        o.started_wall_us = MAX_OF(o.started_wall_us, j->attempt->pause->returned_wall_us);
     return sched_set_overtime(j->daemon->sched, j->id, &o);
 }
 
@@ -255,7 +259,7 @@ static void stop(struct job *j, const struct overtime_need *need, const struct j
     s.for_host = !waiting;
     text_fit(c.user, sizeof c.user, waiting ? waiting->user : "");
     reason_add(&why, &c);
-    (void)job_stop(j, &s, &why, NULL); /* a failed write reloads the state */
+    job_make_room(j, &s, &why, true);
 }
 
 static void stop_victims(struct daemon *d, const struct sched_preemption *p,
@@ -269,7 +273,10 @@ static void stop_victims(struct daemon *d, const struct sched_preemption *p,
 static bool may_claim_booking(const struct job *j, uint32_t booking)
 {
     struct reason why;
-    job_why(j, &why);
+    if (job_is_away(j))
+        job_pause_why(j, &why);
+    else
+        job_why(j, &why);
     for (size_t i = 0; i < why.count; i++)
         if (why.clauses[i].code == REASON_OVERTIME)
             return why.clauses[i].count != booking;

@@ -9,6 +9,7 @@
 #include "daemon/attempts/systemd_units.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/off_gpu.h"
 #include "daemon/reconfig/blockers.h"
 #include "daemon/daemon.h"
 #include "daemon/health/cuda_check.h"
@@ -38,6 +39,15 @@ static void fit_limit_to_deadline(struct job *j, struct now now)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
+/* A paused job keeps its attempt and its placement. pauses/ brings its memory back. */
+static void continue_in(struct job *j, uint32_t booking, struct now now)
+{
+    off_gpu_place(j, booking);
+    j->passed_reservation = overtime_passes_reservation(j, booking != 0, now);
+    pause_record_save(j);
+    (void)gpus_current_inventory(j->daemon);
+}
+
 static bool start_in(struct daemon *d, const struct sched_decision *s, uint32_t booking)
 {
     struct err e = ERR_INIT;
@@ -45,6 +55,10 @@ static bool start_in(struct daemon *d, const struct sched_decision *s, uint32_t 
     struct job *j = jobs_find(d, s->job_id);
     if (!j || !commit_begin_write(d))
         return false;
+    if (job_is_released(j)) {
+        continue_in(j, booking, now);
+        return true;
+    }
     struct attempt *a = attempt_new(j, j->attempts + 1, &s->place);
     a->placed_boot_us = now.boot_us;
     if (j->moving)

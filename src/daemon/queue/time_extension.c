@@ -9,11 +9,13 @@
 #include "core/job/job_time.h"
 #include "core/messages/reason.h"
 #include "core/messages/timestamp.h"
+#include "core/sched/bookings/sched_bookings.h"
 #include "core/sched/extension/time_extension.h"
 #include "core/sched/overtime/overtime.h"
 #include "daemon/daemon.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/paused.h"
 
 /* The longest limit that is possible so far, and what is in the way of a longer one. */
 struct bound {
@@ -72,6 +74,11 @@ static void bound_by_scheduler(struct bound *b, const struct job *j, int64_t lim
                                struct now now)
 {
     struct daemon *d = j->daemon;
+    if (job_is_away(j)) { /* it waits for a place with its new limit */
+        if (lower(b, sched_longest_limit_us(d->sched, j->id)))
+            text_add(&b->why, "its account or QOS allows no more");
+        return;
+    }
     struct sched_job job = job_as_scheduled(j);
     job_time_on_limit_stated(&job.facts, limit_us, job_spent_us(j));
     struct sched_extension x =
@@ -83,7 +90,8 @@ static void bound_by_scheduler(struct bound *b, const struct job *j, int64_t lim
 static void bound_by_settings(struct bound *b, const struct job *j, struct now now)
 {
     int64_t max_us = j->daemon->config.max_time_us;
-    int64_t started_us = j->attempt->started_wall_us ? j->attempt->started_wall_us : now.wall_us;
+    int64_t started_us =
+        j->attempt->started_wall_us ? j->attempt->started_wall_us + j->off_gpu_us : now.wall_us;
     if (max_us && lower(b, max_us)) {
         text_add(&b->why, "a job may run at most ");
         text_add_limit(&b->why, max_us);

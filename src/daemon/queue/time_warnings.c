@@ -28,7 +28,8 @@ static const struct share_time *slowed(const struct job *j)
 static int64_t limit_of(const struct job *j)
 {
     int64_t limit_us = slowed(j) ? slowed(j)->stated_us : j->limit_us;
-    return eligibility_time_limit(j, limit_us, j->attempt->started_wall_us - j->earlier_run_us);
+    return eligibility_time_limit(j, limit_us,
+                                  j->attempt->started_wall_us + j->off_gpu_us - j->earlier_run_us);
 }
 
 /* The part of that limit that it has used. */
@@ -51,7 +52,7 @@ static void add_end(struct text *t, const struct job *j, struct now now)
 /* The run time at which this warning is due; 0: it is not requested, or was sent. */
 static int64_t due_after_us(const struct job *j, const struct threshold *t)
 {
-    if (!(j->notify_flags & t->flag) || j->state != JOB_RUNNING || !j->attempt->started_boot_us)
+    if (!(j->notify_flags & t->flag) || !job_clock_runs(j))
         return 0;
     int64_t us = limit_of(j) / 100 * t->percent;
     return us > j->time_warned_us ? us : 0;

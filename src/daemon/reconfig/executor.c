@@ -422,7 +422,7 @@ void reconfig_unlock(struct daemon *d)
     for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
         const struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
         struct gpu_record *m = gpus_find(d, c->gpu.uuid);
-        if (m && m->row.pool != POOL_QUEUE && m->lock.fd >= 0 && inventory_gpu_free(c) &&
+        if (m && m->row.pool != POOL_QUEUE && m->lock.fd >= 0 && inventory_gpu_unneeded(c) &&
             !reconfig_affects_gpu(d, m->row.uuid))
             gpu_lock_done(&m->lock);
     }

@@ -11,7 +11,7 @@
 #include "core/gpu/unified_memory.h"
 #include "core/sched/resize.h"
 #include "daemon/gpus/gpus.h"
-#include "daemon/jobs/jobs.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/internal.h"
@@ -65,6 +65,8 @@ static enum borrow_phase phase_of(const struct job *j)
 {
     if (j->state == JOB_ENDING)
         return BORROW_ENDING;
+    if (job_is_away(j) && j->attempt->pause->request.out) /* it waits for room to return */
+        return BORROW_WAITING;
     return j->state == JOB_PREPARING && j->attempt->shares ? BORROW_WAITING : BORROW_RUNNING;
 }
 

@@ -15,6 +15,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/paused.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/internal.h"
 #include "daemon/jobs/changed_by.h"
@@ -55,10 +56,11 @@ static bool is_starting(const struct job *j)
 
 static int check_job(const struct job *j, struct err *e)
 {
-    if (j->state != JOB_RUNNING)
+    if (j->state != JOB_RUNNING || job_may_be_off_gpu(j))
         return err_set(e, -EBUSY,
                        "job %s is %s; its GPU share can be resized only while the job runs",
-                       job_label(&j->facts).text, job_state_name(j->state));
+                       job_label(&j->facts).text,
+                       j->state == JOB_RUNNING ? "paused" : job_state_name(j->state));
     if (!gpus_have_snapshot(j->daemon))
         return gpus_no_snapshot_error(j->daemon, e);
     (void)gpus_current_inventory(j->daemon);

@@ -222,15 +222,10 @@ static void apply_decision(struct daemon *d, struct sharing_job *s, int64_t now_
 
 static struct enforce_gpu capacity_of(const struct gpu *c)
 {
-    uint64_t reserved = 0;
     if (!(c->known & KNOWN_MEMORY))
         return (struct enforce_gpu){};
-    if (!telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, &reserved))
-        reserved = c->gpu_model.reserved_bytes;
-    uint64_t used = outside_gpu_used_bytes(c);
-    uint64_t total = c->mem_total_bytes, taken = used + reserved;
-    return (struct enforce_gpu){ .total_bytes = total,
-                                 .free_bytes = total > taken ? total - taken : 0 };
+    return (struct enforce_gpu){ .total_bytes = c->mem_total_bytes,
+                                 .free_bytes = outside_gpu_free_bytes(c) };
 }
 
 /* Checks the jobs of one GPU, from index `first`. Returns the index of the next GPU's jobs. */

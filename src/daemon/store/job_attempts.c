@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <string.h>
 
 #include "core/job/job_json.h"
 #include "daemon/store/job_rows.h"
@@ -116,6 +117,33 @@ int store_set_fault(struct store *s, uint64_t id, uint32_t attempt,
     query_bind_u64(&q, id);
     query_bind_int(&q, attempt);
     return query_write_one(&q, e, "such attempt");
+}
+
+int store_set_pause(struct store *s, uint64_t id, uint32_t attempt, const json_t *pause,
+                    struct err *e)
+{
+    auto_free char *json = json_dumps(pause, JSON_COMPACT);
+    AUTO(query) struct query q = {};
+    query_open(&q, s, "UPDATE attempts SET pause = ? WHERE job_id = ? AND attempt = ?");
+    query_bind_text(&q, json);
+    query_bind_u64(&q, id);
+    query_bind_int(&q, attempt);
+    return query_write_one(&q, e, "such attempt");
+}
+
+int store_read_pause(struct store *s, uint64_t id, uint32_t attempt, json_t **ret, struct err *e)
+{
+    AUTO(query) struct query q = {};
+    query_open(&q, s,
+               "SELECT pause FROM attempts WHERE job_id = ? AND attempt = ? AND pause != ''");
+    query_bind_u64(&q, id);
+    query_bind_int(&q, attempt);
+    *ret = NULL;
+    int r = query_next(&q, e);
+    if (r <= 0)
+        return r;
+    const char *text = query_text(&q);
+    return json_parse(text, strlen(text), "the stored pause of a job", ret, e);
 }
 
 int store_set_stop(struct store *s, uint64_t id, uint32_t attempt, const struct stop *stop,

@@ -128,6 +128,11 @@ typedef int (*store_attempt_fn)(const struct attempt_row *row, void *arg);
                                     const struct attempt_samples *samples, struct err *e);
 [[nodiscard]] int store_set_fault(struct store *s, uint64_t id, uint32_t attempt,
                                   const struct attempt_fault *fault, struct err *e);
+/* The attempt's pause, as JSON. `*ret` is NULL if it has never been paused; the caller decrefs it. */
+[[nodiscard]] int store_set_pause(struct store *s, uint64_t id, uint32_t attempt,
+                                  const json_t *pause, struct err *e);
+[[nodiscard]] int store_read_pause(struct store *s, uint64_t id, uint32_t attempt, json_t **ret,
+                                   struct err *e);
 [[nodiscard]] int store_set_stop(struct store *s, uint64_t id, uint32_t attempt,
                                  const struct stop *stop, struct err *e);
 /*

@@ -11,7 +11,7 @@ static bool has_job_or_lease(const struct inventory_gpu *c)
     for (size_t i = 0; (a = inventory_allocation(c, i)); i++)
         if (a->holder.kind == HOLDER_JOB || a->holder.kind == HOLDER_LEASE)
             return true;
-    return false;
+    return c->paused_count;
 }
 
 static int check_entry(const struct daemon *d, const struct inventory_gpu *c, struct err *e)

@@ -153,6 +153,10 @@ enum cgroup_enforced {
 int cgroup_limit(const struct cgroup *c, unsigned task, const struct cgroup_limits *limits,
                  struct err *e);
 
+/* Raises or lowers the memory limit of a task that has one. */
+int cgroup_change_memory_limit(const struct cgroup *c, unsigned task, uint64_t bytes,
+                               struct err *e);
+
 /*
  * Sets the weight of each task, in thousandths of a CPU, for `milli[0]` to `milli[c->tasks - 1]`.
  * Busy CPUs are divided in proportion to the weights, and idle ones are free for all. The kernel

@@ -163,6 +163,18 @@ int cgroup_limit(const struct cgroup *c, unsigned task, const struct cgroup_limi
     return enforced;
 }
 
+int cgroup_change_memory_limit(const struct cgroup *c, unsigned task, uint64_t bytes, struct err *e)
+{
+    if (c->kind != CGROUP_V2 && c->paths[CGROUP_MEMORY]) {
+        /* The limit with swap may never be the lower one, so it rises first, and falls last. */
+        auto_free char *dir = v1_task_dir(c, CGROUP_MEMORY, task);
+        if (dir)
+            (void)set_u64(dir, "memory.memsw.limit_in_bytes", bytes, NULL);
+    }
+    int r = cgroup_limit(c, task, &(struct cgroup_limits){ .mem_bytes = bytes }, e);
+    return r < 0 ? r : 0;
+}
+
 /* The defaults and ranges are those of the kernel's cgroup-v2.rst and sched-design-CFS.rst. */
 static bool set_weight(const char *dir, bool v2, uint64_t milli)
 {

@@ -11,6 +11,7 @@
 #define SHORT_PART 0.95
 /* Up to this much more is tolerated, so that the job that is furthest over its RAM goes first. */
 #define TOLERANCE 0.025
+#define ROOM_MARGIN 0.05
 
 #define OOM_SCORE_FIRST "1000"
 #define OOM_SCORE_NORMAL "0"
@@ -77,7 +78,7 @@ static void set_oom_scores(const struct cgroup *c, unsigned task, const char *sc
 
 /* ---- the host ---- */
 
-static bool read_used_part(const char *root, double *ret)
+static bool read_used_part(const char *root, uint64_t more_bytes, double *ret)
 {
     auto_free char *proc = file_under(root, "/proc");
     auto_free char *text = cgroupfs_read(proc, "meminfo");
@@ -86,16 +87,27 @@ static bool read_used_part(const char *root, double *ret)
         return false;
     if (!find_value(text, "MemTotal:", &total) || !total)
         return false;
-    *ret = 1 - (double)available / (double)total;
+    *ret = 1 - ((double)available - (double)(more_bytes >> 10)) / (double)total;
     return true;
+}
+
+static double used_part_with(const char *root, uint64_t more_bytes)
+{
+    double part = 0;
+    if (!read_used_part(root, more_bytes,
+                        &part)) /* a driver container's root need not have /proc */
+        (void)read_used_part("/", more_bytes, &part);
+    return part;
 }
 
 double soft_memory_host_used_part(const char *root)
 {
-    double part = 0;
-    if (!read_used_part(root, &part))
-        (void)read_used_part("/", &part); /* a driver container's root need not have /proc */
-    return part;
+    return used_part_with(root, 0);
+}
+
+bool soft_memory_host_has_room(const char *root, uint64_t bytes)
+{
+    return used_part_with(root, bytes) < SHORT_PART - ROOM_MARGIN;
 }
 
 /* ---- the decision ---- */

@@ -34,6 +34,9 @@ uint64_t soft_memory_used_bytes(const struct cgroup *c);
 /* The part of the host's RAM that is not available, from 0 to 1; 0 if unknown. */
 double soft_memory_host_used_part(const char *root);
 
+/* True if the host is still well short of that pressure once so much more is in use. */
+bool soft_memory_host_has_room(const char *root, uint64_t bytes);
+
 /* True if the task must be stopped; never for unknown usage. `root` is the prefix of /proc. */
 bool soft_memory_check(struct soft_memory *m, const struct cgroup *c, unsigned task,
                        const char *root);

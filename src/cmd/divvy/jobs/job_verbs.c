@@ -10,6 +10,7 @@
 #include "client/command/job_selection.h"
 #include "client/command/own_jobs.h"
 #include "client/command/sweep_targets.h"
+#include "cmd/divvy/jobs/pause_progress.h"
 
 struct job_verb {
     const char *name, *doc;
@@ -389,6 +390,8 @@ int subcommand_job_verb(struct session *s, int argc, char **argv)
     act(&call);
     if (call.status == STATUS_OK)
         confirm(&call);
+    if (is_verb(&call, "pause") && !s->cluster && call.done.count)
+        pause_progress_follow(call.client, &call.done);
     if (s->json)
         print_json(&call.done);
     return call.status;

@@ -63,6 +63,17 @@ bool sched_ram_set_unavailable(struct sched *s, uint64_t bytes)
     return true;
 }
 
+uint64_t sched_ram_least_bytes(struct sched *s, const struct inventory *inv, uint64_t id)
+{
+    const struct entry *e = entries_get(&s->entries, id);
+    if (!e || e->state == ENTRY_RUNNING)
+        return 0;
+    node_refresh(s, inv);
+    fit_query_refresh(s, inv, e->group->query);
+    struct node_need need = node_need_min(s, e->group->query), least = node_need_floor(s, &need);
+    return node_amount(s, &least).mem_bytes;
+}
+
 /* ---- the size ---- */
 
 uint64_t sched_ram_with_margin(uint64_t used_bytes)

@@ -37,10 +37,13 @@ uint64_t sched_ram_with_margin(uint64_t used_bytes);
 void sched_ram_reserve(struct sched *s, uint64_t id, uint64_t bytes, int64_t at_us);
 
 /*
- * Sets the RAM of jobs that have left the scheduler but cannot end. No job starts or is planned in
+ * Sets the RAM of jobs that have left the scheduler but cannot end, or are paused. No job starts or is planned in
  * it. Returns true if the amount has changed.
  */
 bool sched_ram_set_unavailable(struct sched *s, uint64_t bytes);
+
+/* The least RAM with which a pending job can start, since a default can shrink; 0 for any other. */
+uint64_t sched_ram_least_bytes(struct sched *s, const struct inventory *inv, uint64_t id);
 
 /* ---- private to core/sched (need.c) ---- */
 

@@ -1,0 +1,86 @@
+#include "cmd/divvy/jobs/pause_progress.h"
+
+#include <unistd.h>
+
+#include "base/location/id_prefix.h"
+#include "base/macros.h"
+#include "client/command/subcommand.h"
+#include "core/messages/reason.h"
+
+#define FIRST_POLL_US 10'000
+#define LONGEST_POLL_US 200'000
+#define NAMED_MAX 3
+
+struct progress {
+    size_t leaving, left;
+    json_t *staying; /* the cause -> the jobs' labels */
+};
+
+static void progress_done(struct progress *p)
+{
+    json_decref(p->staying);
+}
+
+static void add_staying(struct progress *p, const struct job_view *v, const struct reason_clause *c)
+{
+    AUTO(text) struct text cause = TEXT_INIT;
+    struct reason alone = {};
+    reason_add(&alone, c);
+    format_reason(&cause, &alone, clock_now());
+    if (!json_object_get(p->staying, cause.buf))
+        json_put(p->staying, cause.buf, json_array());
+    json_add(json_object_get(p->staying, cause.buf), json_string(job_label(&v->facts).text));
+}
+
+static void add_job(struct progress *p, const struct job_view *v)
+{
+    struct reason why;
+    if (reason_from_json(json_object_get(v->json, "reason_facts"), &why, NULL) < 0)
+        return;
+    for (const struct reason_clause *c = why.clauses; c < why.clauses + why.count; c++) {
+        bool moves = c->code == REASON_PAUSE_MEMORY;
+        p->leaving += moves && text_same(c->name, "out");
+        p->left += moves && text_same(c->name, "in_ram");
+        if (c->code == REASON_PAUSE_STAYS)
+            add_staying(p, v, c);
+    }
+}
+
+static void look(struct client *c, const struct job_ids *paused, struct progress *ret)
+{
+    struct err e = ERR_INIT;
+    AUTO(job_walk) struct job_walk walk = { c, { .states = 1u << JOB_RUNNING }, &e };
+    progress_done(ret);
+    *ret = (struct progress){ .staying = json_object() };
+    for (const struct job_view *v; (v = job_walk_next(&walk));)
+        if (job_ids_include(paused, v))
+            add_job(ret, v);
+}
+
+static void print_staying(const char *cause, const json_t *labels)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    size_t count = json_array_size(labels);
+    for (size_t i = 0; i < MIN_OF(count, NAMED_MAX); i++)
+        text_addf(&t, "%s%s%s", i ? ", " : "", id_prefix("#"),
+                  json_string_value(json_array_get(labels, i)));
+    if (count > NAMED_MAX)
+        text_addf(&t, " and %zu more", count - NAMED_MAX);
+    subcommand_note("%s: %s", t.buf, cause);
+}
+
+void pause_progress_follow(struct client *c, const struct job_ids *paused)
+{
+    AUTO(progress) struct progress p = {};
+    const char *cause;
+    json_t *labels;
+    look(c, paused, &p);
+    for (useconds_t us = FIRST_POLL_US; p.leaving; us = MIN_OF(2 * us, LONGEST_POLL_US)) {
+        (void)usleep(us); /* an early end only means an early look */
+        look(c, paused, &p);
+    }
+    json_object_foreach(p.staying, cause, labels) print_staying(cause, labels);
+    if (p.left)
+        subcommand_note("other jobs can now use %s, so divvy resume may have to wait",
+                        p.left > 1 ? "their GPUs" : "its GPU");
+}
