@@ -22,14 +22,20 @@ def wrap(box, program, env):
     box.divvy.daemon_env["DIVVY_LIBEXEC"] = str(libexec)
 
 
+def dynamic_supervisor(box):
+    program = box.folder / "dynamic" / DYNAMIC_SUPERVISOR.name
+    program.parent.mkdir()
+    shutil.copy(DYNAMIC_SUPERVISOR, program)
+    for helper in "freeze", "divvy-checkpoint":  # it looks beside itself
+        program.with_name(helper).symlink_to(harness.PROGRAMS / helper)
+    return program
+
+
 def slow_down_supervisors(box, factor):
     """Their limits last `factor` times longer."""
     file = box.folder / "boot_clock"
     file.write_bytes(struct.pack("q", 0))
-    program = box.folder / "dynamic" / DYNAMIC_SUPERVISOR.name
-    program.parent.mkdir()
-    shutil.copy(DYNAMIC_SUPERVISOR, program)
-    program.with_name("freeze").symlink_to(harness.PROGRAMS / "freeze")  # it looks beside itself
+    program = dynamic_supervisor(box)
     wrap(box, program, {"LD_PRELOAD": harness.BUILD / "tests/e2e/libwall_clock.so", "BOOT_CLOCK": file,
                         "BOOT_CLOCK_SLOWDOWN": factor})
 
@@ -80,7 +86,7 @@ class BothClocks(WallClock):
         self.boot_file.write_bytes(struct.pack("q", 0))
         self.skipped = 0
         box.divvy.daemon_env["BOOT_CLOCK"] = str(self.boot_file)
-        wrap(box, DYNAMIC_SUPERVISOR, box.divvy.daemon_env)
+        wrap(box, dynamic_supervisor(box), box.divvy.daemon_env)
 
     def skip_boot_time(self, seconds: int) -> None:
         self.skipped += seconds
