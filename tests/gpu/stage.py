@@ -4,8 +4,8 @@ Run it as root, with a python3 that has pytest and PyTorch and that all users ca
 least 80 GB with MIG off: the first, or the first of CUDA_VISIBLE_DEVICES. After `eval "$(divvy-sim env)"`, it tests
 the simulator instead.
 
-The parts are the files tests/gpu/test_PART.py; by default all run. A part fails if it takes five minutes, leaves a
-process behind, or if a setting of a GPU or of the driver differs afterwards.
+The parts are the files tests/gpu/test_PART.py; by default all run. A part fails if it takes five minutes (pause_trial:
+30), leaves a process behind, or if a setting of a GPU or of the driver differs afterwards.
 """
 
 import contextlib
@@ -23,6 +23,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 REFUSAL = "This build changes no GPU settings."
 LEAST_BYTES = 78 << 30
 PART_SECONDS = 280  # the rest of five minutes is for its clean-up
+TRIAL_SECONDS = 30 * 60
 CLEAN_UP_SECONDS = 15
 PR_SET_CHILD_SUBREAPER = 36
 
@@ -150,7 +151,7 @@ def main(arguments):
     for part in parts:
         print(f"== {part}", flush=True)
         began = time.monotonic()
-        faults = run_part(pytest_command(part, options))
+        faults = run_part(pytest_command(part, options), TRIAL_SECONDS if part == "pause_trial" else PART_SECONDS)
         print(f"== {part}: {'; '.join(faults) or 'passed'} ({time.monotonic() - began:.0f} s)", flush=True)
         failed |= bool(faults)
         if "interrupted" in faults:

@@ -197,6 +197,7 @@ KINDS = {
     "spin-filler": lambda **more: spinning(SPIN_KERNELS_US["spin-filler"], 0, **more),
     # These only show that they work.
     "exact": lambda **more: training(convolutions, 128, "exact", **more),
+    "exact-small": lambda **more: training(perceptron, 256, "exact", **more),
     "compile": lambda **more: training(perceptron, 256, "compile", **more),
     "ddp": lambda **more: training(perceptron, 256, "ddp", **more),
     "trainer": trainer,
