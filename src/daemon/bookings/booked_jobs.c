@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/macros.h"
 #include "core/job/job_time.h"
 #include "core/sched/overtime/overtime.h"
 #include "daemon/gpus/gpus.h"
@@ -120,8 +121,8 @@ static bool place(struct daemon *d, const struct booking *b, const struct job_at
 /* Returns false if the job needs this limit in its booking, and it cannot be stored. */
 static bool adapt_limit(struct job *j, int64_t limit_us)
 {
-    if (limit_us && job_is_away(j))
-        limit_us += job_spent_us(j);
+    if (limit_us && job_is_away(j)) /* it was placed for the rest of its time, and for its return */
+        limit_us = MIN_OF(limit_us + job_spent_us(j), j->limit_us ? j->limit_us : INT64_MAX);
     if (limit_us == j->limit_us || job_lacks_time(&j->facts))
         return true;
     return set_limit(j, limit_us);

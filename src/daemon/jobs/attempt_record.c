@@ -70,6 +70,14 @@ void attempt_free(struct job *j)
     j->attempt = NULL;
 }
 
+/* When a job that is being paused should have left its GPU. */
+static int64_t left_by_us(const struct pause_record *p)
+{
+    bool is_copying = p->request.out && !p->state.out;
+    int64_t copy_us = is_copying ? pause_leave_us(p->request.gpu_bytes) : 0;
+    return MAX_OF(clock_now().boot_us, p->changed_boot_us + copy_us);
+}
+
 struct holder job_holder(const struct job *j, uint32_t task)
 {
     const struct attempt *a = j->attempt;
@@ -95,9 +103,10 @@ struct holder job_holder(const struct job *j, uint32_t task)
     if (j->passed_reservation && job_lacks_time(&j->facts)) /* the reservation stays as it is */
         h.until_boot_us = j->booking ? sched_booked_until_us(j->daemon->sched, j->id)
                                      : clock_start_us + job_nominal_us(&j->facts);
-    if (j->state == JOB_ENDING || a->preempted_for ||
-        job_is_paused_for_other(j)) /* about to be released */
+    if (j->state == JOB_ENDING || a->preempted_for) /* about to be released */
         h.until_boot_us = clock_now().boot_us;
+    else if (job_is_paused_for_other(j))
+        h.until_boot_us = left_by_us(a->pause);
     return h;
 }
 

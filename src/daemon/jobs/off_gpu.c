@@ -43,7 +43,7 @@ void off_gpu_adapt_request(const struct job *j, struct sched_job *s)
     s->resumable = false;
     s->mem_bytes = MAX_OF(j->needs_mem_bytes, p->ram_bytes + LEAST_RAM_BYTES) - p->ram_bytes;
     s->attained_gpu_us += booked_gpu_us(j);
-    s->earlier_run_us += p->run_us;
+    s->earlier_run_us += p->run_us - pause_return_us(p->request.gpu_bytes);
     if (job_has_overtime(&s->facts) && s->nominal_us <= s->earlier_run_us)
         s->nominal_us += s->earlier_run_us;
 }

@@ -9,6 +9,7 @@
 #define MARGIN_DIVISOR 50
 
 /* An H200 took 0.77 s a GiB out, and 0.33 s back. */
+#define LEAVE_US_PER_MIB 770
 #define RETURN_US_PER_MIB 330
 #define COPY_LIMIT_US_PER_MIB 4000
 #define COPY_LIMIT_US (20 * CLOCK_SECOND)
@@ -123,6 +124,11 @@ bool pause_has_room(const struct pause_room *room, uint64_t bytes)
 int64_t pause_copy_limit_us(uint64_t bytes)
 {
     return COPY_LIMIT_US + (int64_t)(bytes >> 20) * COPY_LIMIT_US_PER_MIB;
+}
+
+int64_t pause_leave_us(uint64_t bytes)
+{
+    return (int64_t)(bytes >> 20) * LEAVE_US_PER_MIB;
 }
 
 int64_t pause_return_us(uint64_t bytes)

@@ -91,7 +91,8 @@ bool pause_has_room(const struct pause_room *room, uint64_t bytes);
 
 /* How long the driver may take to copy this much, in either direction. */
 int64_t pause_copy_limit_us(uint64_t bytes);
-/* How long it usually takes to copy it back. */
+/* How long it usually takes to copy it to RAM, and back. */
+int64_t pause_leave_us(uint64_t bytes);
 int64_t pause_return_us(uint64_t bytes);
 
 #endif
