@@ -1645,6 +1645,13 @@ components:
                   remedy: {type: string, nullable: true}
                   library: {type: string, nullable: true, description: The path of the libcuda that was checked}
                   checked_wall_us: {type: integer, nullable: true, description: When the last check ended}
+              pause:
+                type: object
+                description: Whether a paused job can leave this GPU
+                required: [result, cause]
+                properties:
+                  result: {type: string, description: "ok, failed, unproven or unsupported"}
+                  cause: {type: string, nullable: true, description: Why it is not ok}
               asks: {type: boolean, description: "Too many GPUs failed at once, so this one stays in service until an operator clears or quarantines it"}
               trouble: {type: string, nullable: true, description: The reason why the GPU could not be reset}
               slices:
@@ -2848,7 +2855,7 @@ components:
         sweep: {$ref: "#/components/schemas/SweepRow"}
         ended_gpu_hours: {type: number, description: "The GPU hours of the ended runs of this job and its reruns. Present with runs, and if the job has run and ended"}
         ended_runs_us: {type: integer, description: The total length of those runs that have ended. Present with runs}
-        paused: {type: boolean, description: "It is paused, during a run or between two. Absent otherwise"}
+        paused: {type: boolean, description: "It is paused, during a run or between two. Off its GPU it is `running` without a placement, and `expected_start_wall_us` says when it should continue. Absent otherwise"}
         has_run: {type: boolean, description: "An earlier attempt has started its program, so it does not count as waiting even while it is `pending`. Absent otherwise"}
         moving: {type: boolean, description: It has left its slice in a move and has not yet started on the next. Absent otherwise}
         past_run_us: {type: integer, format: int64, description: The run time of its earlier attempts. Absent if it has none}
@@ -3523,7 +3530,7 @@ components:
       type: object
       required: [code, text]
       properties:
-        code: {type: string, description: "A stable identifier, such as time_without_unit, retired_setting, one_user_holds_all, class_never_preempted, rule_never_acts, card_differs, monitor_stopped, card_undecided, shim_unavailable, owner_departed, start_failed, host_crash, not_allowed or config_changed"}
+        code: {type: string, description: "A stable identifier, such as time_without_unit, retired_setting, one_user_holds_all, class_never_preempted, rule_never_acts, card_differs, monitor_stopped, card_undecided, shim_unavailable, owner_departed, start_failed, host_crash, not_allowed, pause_failed or config_changed"}
         text: {type: string, description: A sentence that includes a recommendation}
     Hold:
       type: object
@@ -3759,6 +3766,8 @@ components:
         draining_for: {type: integer, nullable: true, description: "Overview. The pending job for which the GPU is reserved while that job's start time is unknown"}
         draining_for_label: {type: string, description: "Overview. That job as people know it: 62, or 60_2 for an array task"}
         idle_since_boot_us: {type: integer, description: "0 if the GPU is in use or the time is unknown"}
+        paused_count: {type: integer, description: "The paused jobs that have left this GPU, and continue on it. Absent if there is none"}
+        paused: {description: "The first of them; `since_boot_us` is when it left", allOf: [{$ref: "#/components/schemas/Hold"}]}
         hold: {nullable: true, allOf: [{$ref: "#/components/schemas/Hold"}]}
         pool: {$ref: "#/components/schemas/Pool"}
         mode: {$ref: "#/components/schemas/Mode"}
