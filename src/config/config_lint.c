@@ -62,10 +62,11 @@ static void warn_unpreemptible_qos(const struct divvyd_config *c, struct config_
         for (char **w = q->preempts; w && *w; w++) {
             const struct qos *other = divvyd_config_qos(c, *w);
             if (!other || other->preempt == PREEMPT_NEVER)
-                config_warnings_add(ret, "class_never_preempted",
-                                    "QOS %s cannot preempt jobs of QOS %s, because %s is not "
-                                    "preemptible; write qos: {%s: {preempt: requeue}}, or cancel",
-                                    q->name, *w, *w, *w);
+                config_warnings_add(
+                    ret, "class_never_preempted",
+                    "QOS %s cannot preempt jobs of QOS %s, because %s is not "
+                    "preemptible; write qos: {%s: {preempt: pause}}, requeue or cancel",
+                    q->name, *w, *w, *w);
         }
     }
 }

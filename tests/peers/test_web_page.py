@@ -6,6 +6,7 @@ import time
 import pytest
 from selenium.webdriver.common.keys import Keys
 
+import pausing
 from gpu_holders import close, hold
 from harness import until
 from separate_servers import Servers
@@ -97,6 +98,20 @@ def test_a_paused_job_is_called_paused(divvy, web, page):
     assert re.search(r"(1 h 5\d min|2 h.*) left", page.wait_text("main", "Can run until"))
     divvy.run("pause", job)
     page.wait_text(".badge", "Paused")
+
+
+@pytest.mark.root
+def test_a_job_off_its_gpu_is_on_the_map_and_says_when_it_continues(box, page):
+    divvy = pausing.start(box, config=pausing.QOS)
+    training = pausing.Job(box, "training").ready()
+    urgent = pausing.Job(box, "urgent", "--qos", "urgent").ready()
+    with WebProcess(divvy, "--port", 0) as web:
+        page.open(web.link["url"])
+        page.wait_text(".remark", f"Paused: #{training.id} root training")
+        page.go(f"#/job/{training.id}")
+        text = page.wait_text("main", "should continue at")
+        assert f"aused for #{urgent.id}" in text and "Can run until" not in text
+        assert page.errors() == []
 
 
 def test_actions_apply_to_one_task_or_to_the_whole_array(divvy, web, page):

@@ -120,7 +120,11 @@ static void cells_of_gpu(struct table *t, const struct inventory *inv,
         gpus_add_holder(&holder, inv, c, &c->holder, options);
     add_bookings(&holder, inv, c, NULL, options);
     add_unmanaged(&holder, inv, c, NULL, options);
-    if (c->in_the_way[0]) {
+    if (c->paused_count) {
+        text_add(&holder, "; paused: ");
+        gpus_add_paused(&holder, inv, c);
+    }
+    if (gpus_shows_blocker(c)) {
         text_add(&holder, "; ");
         gpus_add_blocker(&holder, c);
     }

@@ -504,7 +504,7 @@ static void add_problems(const struct drawing *d)
     }
     if (c->slices_fixed && c->mig_obstacle < OBSTACLE_BUILD)
         add_line(d, COLOUR_DIM, "slice placements are inferred: the driver does not report them");
-    if (d->c->in_the_way[0]) {
+    if (gpus_shows_blocker(d->c)) {
         AUTO(text) struct text line = TEXT_INIT;
         gpus_add_blocker(&line, d->c);
         add_line(d, COLOUR_WAIT, line.buf);
@@ -549,6 +549,16 @@ static void add_identity(const struct drawing *d)
     add_line(d, COLOUR_DIM, line.buf);
 }
 
+static void add_paused(const struct drawing *d)
+{
+    AUTO(text) struct text line = TEXT_INIT;
+    if (!d->c->paused_count)
+        return;
+    text_add(&line, "paused: ");
+    gpus_add_paused(&line, d->inv, d->c);
+    add_line(d, COLOUR_WAIT, line.buf);
+}
+
 static void add_below(const struct drawing *d)
 {
     const struct gpu *c = &d->c->gpu;
@@ -557,6 +567,7 @@ static void add_below(const struct drawing *d)
     add_problems(d);
     add_windows(d);
     add_bookings(d);
+    add_paused(d);
     if (c->health != GPU_OK && !c->slice_count && d->c->holder.kind == HOLDER_NOBODY)
         return;
     if (vgpu_format_host(d->c)) {

@@ -37,6 +37,13 @@ const char *gpus_sharing_text(const struct inventory_gpu *c);
  */
 void gpus_add_holder(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
                      const struct holder *h, const struct gpus_view_options *options);
+/* Appends the jobs that are paused off a GPU that has some: "#57 bob train 41m, and 2 more". */
+void gpus_add_paused(struct text *t, const struct inventory *inv, const struct inventory_gpu *c);
+/* True if `in_the_way` is news. A paused job keeps the MIG mode, which not every GPU has. */
+static inline bool gpus_shows_blocker(const struct inventory_gpu *c)
+{
+    return c->in_the_way[0] && (!c->paused_count || c->gpu.mig_capable);
+}
 
 /* The driver's health status if it reports a problem, else Divvy's own. */
 const char *gpus_health_word(const struct inventory_gpu *c);

@@ -109,6 +109,13 @@ bool holder_format_to_width(struct text *t, const struct inventory *inv,
     return false;
 }
 
+void gpus_add_paused(struct text *t, const struct inventory *inv, const struct inventory_gpu *c)
+{
+    add_job(t, inv, &c->paused, HOLDER_DETAIL_FULL);
+    if (c->paused_count > 1)
+        text_addf(t, ", and %u more", c->paused_count - 1);
+}
+
 void gpus_add_holder(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
                      const struct holder *h, const struct gpus_view_options *options)
 {

@@ -138,6 +138,10 @@ static void add_where_or_why(struct text *t, const struct job_view *v, int64_t n
             text_addf(t, "; %s", v->reason);
         return;
     }
+    if (v->state != JOB_PENDING && v->paused) { /* its reason has the GPU and the estimate */
+        text_add(t, v->reason ? v->reason : "");
+        return;
+    }
     if (v->expected_start_wall_us) {
         text_add(t, "starts by ");
         screen_add_timestamp(t, v->expected_start_wall_us, now_wall_us);
@@ -514,8 +518,10 @@ static void rows_times(struct table *t, const struct job_view *v, int64_t now_wa
     row_time(t, "begins", v->begin_wall_us, now_wall_us);
     row_time(t, "deadline", v->deadline_wall_us, now_wall_us);
     row_time(t, "submitted", v->submit_wall_us, now_wall_us);
-    row_time(t, "expected by", v->expected_start_wall_us, now_wall_us);
-    row(t, "expected on", v->expected_placement);
+    if (!v->paused) { /* otherwise its reason says when it continues */
+        row_time(t, "expected by", v->expected_start_wall_us, now_wall_us);
+        row(t, "expected on", v->expected_placement);
+    }
     row_time(t, "started", v->start_wall_us, now_wall_us);
     row_time(t, "ended", v->end_wall_us, now_wall_us);
     if (v->attempt > 1) {

@@ -7,6 +7,7 @@
 #include "base/macros.h"
 #include "client/render/table.h"
 #include "client/rpc/reason_format.h"
+#include "core/job/attempt_time.h"
 #include "core/job/job_array.h"
 
 #define PAGE_RUNS 1000
@@ -44,7 +45,7 @@ static int add_run(struct expired_tasks *l, json_t *row, struct err *e)
         find_or_add(l, original ? (uint64_t)json_get_integer(original, "id") : run.id);
     task->array_id = original ? (uint64_t)json_get_integer(original, "array_id") : run.array_id;
     task->runs++;
-    task->duration_us += MAX_OF(run.end_wall_us - run.start_wall_us, 0);
+    task->duration_us += job_view_attempt_run_us(&run, run.end_wall_us);
     task->gpu_hours +=
         json_number_value(json_object_get(json_object_get(row, "usage"), "held_card_hours"));
     job_view_done(&task->latest);

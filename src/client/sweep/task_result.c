@@ -12,6 +12,7 @@
 #include "client/render/job_name.h"
 #include "client/render/job_status_message.h"
 #include "client/render/table.h"
+#include "core/job/attempt_time.h"
 #include "core/job/charge.h"
 #include "core/job/job_array.h"
 #include "core/job/job_params.h"
@@ -133,7 +134,7 @@ static bool has_started(const struct job_view *v)
 
 static int64_t last_run_us(const struct job_view *v)
 {
-    return job_view_run_us(v, clock_now().wall_us) - v->past_run_us;
+    return job_view_attempt_run_us(v, clock_now().wall_us);
 }
 
 /* For a task with reruns, `ended_us` covers all runs that have ended. Otherwise it is 0. */

@@ -29,6 +29,7 @@ static const struct shape vgpu_objects[] = {
 };
 static const struct shape gpu_objects[] = {
     HOLD,
+    { "paused", "kind user" },
     { "board", "name units mem_bytes" },
     { "free", OFFER },
     { "slices", "address profile start units full ci_start ci_slices health_state load_percent",
@@ -40,7 +41,7 @@ static const struct shape gpu_objects[] = {
 };
 static const struct shape inventory_objects[] = {
     { "cards", "gpu health health_word faulty cause_texts quarantine? reserved? pool mode "
-               "mig_now mem_total_bytes load_percent draining_for? booked_for?", gpu_objects },
+               "mig_now mem_total_bytes load_percent draining_for? booked_for? paused_count", gpu_objects },
     { "free_now", "gpus more next_wall_us", free_now_objects },
     { NULL },
 };

@@ -37,7 +37,7 @@ interface ArrayTask {
   array_index?: number;
 }
 
-interface Hold {
+interface Hold extends ArrayTask {
   kind: 'none' | 'job' | 'lease' | 'foreign' | 'unknown';
   name?: Maybe<string>;
   user?: Maybe<string>;
@@ -290,6 +290,9 @@ interface Gpu extends HealthFields {
   mig_now?: boolean;
   mig_stuck?: boolean;
   in_the_way?: Maybe<string>;
+  /** The jobs that have left it in a pause, and the first of them. */
+  paused_count?: number;
+  paused?: Hold;
   board: { name: string; units?: Maybe<number> };
   hold?: Maybe<Hold>;
   slices?: Maybe<Slice[]>;

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/job/attempt_time.h"
+
 const char *efficiency_by_name(enum efficiency_by by)
 {
     static const char *const names[EFFICIENCY_GROUPS] = { "user", "account", "gpu" };
@@ -181,7 +183,7 @@ static void add_evidence(struct efficiency *r, const struct job_view *v, struct 
 {
     struct efficiency_line *user = efficiency_line_of(r, EFFICIENCY_USER, v->user);
     job.outcome = v->state;
-    job.run_us = v->end_wall_us - v->start_wall_us;
+    job.run_us = job_view_attempt_run_us(v, v->end_wall_us);
     job.limit_us = v->limit_us;
     job.held_bytes = reducible_bytes(r, v);
     job.fraction = fraction_of(&v->place.items[0]);

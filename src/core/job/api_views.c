@@ -298,17 +298,20 @@ static const char *const brief_keys[] = {
 };
 /* clang-format on */
 
-/*
- * A free GPU is not why a job waits, and the count of further GPUs needs the list before it. What
- * the owner has to act on comes last in a reason, and displaces a detail.
- */
+/* What the owner has to act on, or waits for, comes last in a reason. */
+static bool displaces_detail(enum reason_code code)
+{
+    bool ends_pause = code == REASON_PAUSE_CONTINUES || code == REASON_PAUSE_NO_ROOM;
+    return ends_pause || code == REASON_RECURRING || code == REASON_OTHER_BOOKING;
+}
+
+/* A free GPU is not why a job waits, and the count of further GPUs needs the list before it. */
 static json_t *brief_facts(const struct reason *why)
 {
     struct reason brief = {};
     for (size_t i = 0; i < why->count; i++) {
         enum reason_code code = why->clauses[i].code;
-        if ((code == REASON_RECURRING || code == REASON_OTHER_BOOKING) &&
-            brief.count == BRIEF_CLAUSES)
+        if (displaces_detail(code) && brief.count == BRIEF_CLAUSES)
             brief.count--;
         if (brief.count < BRIEF_CLAUSES && code != REASON_GPU_FREE &&
             code != REASON_GPU_RESERVED_FOR_IT && code != REASON_MORE_GPUS)

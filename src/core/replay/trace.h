@@ -8,7 +8,8 @@
  *     csv      A header line, then one job per line. `divvy history --csv` writes
  *                  id,user,account,qos,name,gpus,slice,gpu_mem,gpu_compute,
  *                  submitted,started,ended,limit,state,attached,memory,cpus,
- *                  gpu_mem_max,mps,no_shim,gpu_mem_used,gpu_load,gpu_options,eligible,nice
+ *                  gpu_mem_max,mps,no_shim,gpu_mem_used,gpu_load,gpu_options,eligible,nice,
+ *                  off_gpu
  *              Only `submitted` and either `run` or `started` and `ended` are required, and other
  *              columns may be present. The separator is a comma, a semicolon or a tab.
  *              gpus is a number of whole GPUs or a fraction of one,
@@ -21,7 +22,8 @@
  *              Times are seconds from any origin, or 2026-11-30T16:40:00 (UTC unless Z or +01:00
  *              follows). A fraction, a space for the T, omitted seconds and 30.11.2026 16:40 are
  *              accepted, and so are those of slash_dates.h.
- *              run and limit are seconds, or durations as for `--time`.
+ *              run, limit and off_gpu, which is the part of that span in pauses, are seconds,
+ *              or durations as for `--time`.
  *              attached is yes for an interactive job, or no (the default). So is resumable.
  *              gpu_mem_used (a size) and gpu_load (percent) are what the job used; empty: unknown.
  *              slow_1g to slow_4g are the factors of slice_slowdown.h.

@@ -44,6 +44,7 @@ static const struct {
     [COL_START] = { { "started", "start" }, TIME },
     [COL_END] = { { "ended", "end" }, TIME },
     [COL_RUN] = { { "run", "duration", "elapsed", "elapsedraw" }, TIME },
+    [COL_OFF_GPU] = { { "off_gpu" }, TIME },
     [COL_LIMIT] = { { "limit", "timelimit" }, TIME },
     [COL_LIMIT_MINUTES] = { { "timelimitraw" } },
     [COL_ATTACHED] = { { "attached" } },

@@ -45,6 +45,7 @@ enum column {
     COL_START,
     COL_END,
     COL_RUN,
+    COL_OFF_GPU,
     COL_LIMIT,
     COL_LIMIT_MINUTES,
     COL_ATTACHED,

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "core/job/api_views.h"
+#include "core/job/attempt_time.h"
 #include "core/job/job_time.h"
 #include "core/job/unmanaged_session.h"
 #include "core/replay/trace.h"
@@ -42,7 +43,7 @@ static int add_job(json_t *j, struct trace *t, struct err *e)
     job.submit_us = job_eligible_wall_us(&v.facts);
     if (job.submit_us > v.start_wall_us) /* it was deferred again after this attempt */
         job.submit_us = v.submit_wall_us;
-    job.run_us = ran ? v.end_wall_us - v.start_wall_us : 0;
+    job.run_us = ran ? job_view_attempt_run_us(&v, v.end_wall_us) : 0;
     job.wait_us = v.start_wall_us >= job.submit_us ? v.start_wall_us - job.submit_us : -1;
     job.attached = v.attached;
     job.resumable = v.resumable;

@@ -108,7 +108,7 @@ static int64_t choose_run_us(struct table *t, int64_t run_us, int64_t span_us)
 static int read_times(struct table *t, struct trace_job *job, struct err *e)
 {
     const char *start = t->cells[COL_START], *end = t->cells[COL_END], *run = t->cells[COL_RUN];
-    int64_t start_us = 0, end_us = 0;
+    int64_t start_us = 0, end_us = 0, off_us = 0;
     bool started = !is_absent(start);
     if (!started && t->has[COL_START] && is_absent(t->cells[COL_SUBMIT])) {
         columns_note(&t->columns, TRACE_NOTE_INCOMPLETE);
@@ -129,8 +129,10 @@ static int read_times(struct table *t, struct trace_job *job, struct err *e)
     job->wait_us = !started || start_us < job->submit_us ? -1 : start_us - job->submit_us;
     if (run[0] && !trace_parse_duration(run, &job->run_us))
         return bad_time(t, "run", run, "duration", e);
+    if (!trace_parse_duration(t->cells[COL_OFF_GPU], &off_us))
+        return bad_time(t, "off_gpu", t->cells[COL_OFF_GPU], "duration", e);
     if (started && !is_absent(end))
-        job->run_us = choose_run_us(t, job->run_us, end_us - start_us);
+        job->run_us = choose_run_us(t, job->run_us, end_us - start_us - off_us);
     else if (started && !job->run_us)
         columns_note(&t->columns, TRACE_NOTE_INCOMPLETE);
     if (!started && t->has[COL_START])

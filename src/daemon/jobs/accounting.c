@@ -128,11 +128,17 @@ static struct usage_totals allocation_usage(const struct job *j, size_t index, i
     return usage;
 }
 
+/* The last time at which an attempt of an earlier boot is known to have run. */
+static int64_t last_run_wall_us(const struct attempt *a)
+{
+    return a->started_wall_us + (a->pause ? a->pause->off_gpu_us : 0) + a->ran_before_reboot_us;
+}
+
 /* Returns how long the attempt has held GPUs, and until when. */
 static int64_t held_us(const struct attempt *a, bool ended, struct now now, int64_t *ret_to_wall_us)
 {
     if (a->ran_before_reboot_us) {
-        *ret_to_wall_us = a->started_wall_us + a->ran_before_reboot_us;
+        *ret_to_wall_us = last_run_wall_us(a);
         return a->ran_before_reboot_us;
     }
     if (a->pause && a->pause->away) {
@@ -187,7 +193,7 @@ static int book_in_store(const struct ledger_key *where, const struct usage_tota
 int64_t ledger_ended_wall_us(const struct attempt *a, struct now now)
 {
     if (a->ran_before_reboot_us)
-        return a->started_wall_us + a->ran_before_reboot_us;
+        return last_run_wall_us(a);
     bool known = a->started_boot_us && a->exit.ended_boot_us; /* both times are from this boot */
     return now.wall_us - (known ? now.boot_us - a->exit.ended_boot_us : 0);
 }

@@ -111,7 +111,7 @@ void off_gpu_reschedule(struct job *j)
 static void count_time_off(struct job *j, int64_t off_us)
 {
     j->attempt->started_boot_us += off_us - j->off_gpu_us;
-    j->off_gpu_us = off_us;
+    j->off_gpu_us = j->attempt->pause->off_gpu_us = off_us;
 }
 
 static struct now at_boot_time(int64_t boot_us)
@@ -215,8 +215,10 @@ void off_gpu_on_exit(struct job *j, int64_t ended_boot_us)
 {
     struct attempt *a = j->attempt;
     struct pause_record *p = a->pause;
-    if (!p || !a->started_boot_us || !p->state.serial || !ended_boot_us)
+    if (!p || !a->started_boot_us || !p->state.serial)
         return;
+    if (!ended_boot_us) /* its supervisor has died */
+        ended_boot_us = clock_now().boot_us;
     int64_t last_us = p->state.out ? MAX_OF(ended_boot_us - p->state.left_boot_us, 0) : 0;
     count_time_off(j, p->state.off_us + last_us);
     p->run_us = MAX_OF(ended_boot_us - a->started_boot_us, 0);

@@ -30,6 +30,7 @@ static const struct json_row rows[] = {
     { "away", AT(away) },
     { "released", AT(released) },
     { "run_us", AT(run_us) },
+    { "off_gpu_us", AT(off_gpu_us) },
     { "ram_bytes", AT(ram_bytes) },
     { "returned_wall_us", AT(returned_wall_us) },
     { "told_estimate", AT(told_estimate) },

@@ -22,6 +22,7 @@ struct pause_record {
     bool away;          /* its clock stands still: it has been released, and is not back yet */
     bool released;      /* it waits for its GPU; its placement has no items meanwhile */
     int64_t run_us;     /* of the attempt, while it is away */
+    int64_t off_gpu_us; /* a copy of the job's, which its next attempt resets */
     uint64_t ram_bytes; /* that it holds meanwhile */
     int64_t returned_wall_us; /* 0: it has never been away */
     bool told_estimate;

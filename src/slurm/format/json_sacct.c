@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "base/parse/json_fields.h"
+#include "core/job/attempt_time.h"
 #include "slurm/format/json.h"
 #include "slurm/format/job_values.h"
 
@@ -68,7 +69,7 @@ static void put_time(json_t *j, const struct slurm_job *row)
     put_number(j, "time/elapsed", job_view_limit_used_us(v, row->now_wall_us) / CLOCK_SECOND);
     put_number(j, "time/start", v->start_wall_us / CLOCK_SECOND);
     put_number(j, "time/end", v->end_wall_us / CLOCK_SECOND);
-    put_number(j, "time/suspended", 0);
+    put_number(j, "time/suspended", job_view_attempt_off_us(v, row->now_wall_us) / CLOCK_SECOND);
     put_number(j, "time/total/seconds", cpu_us / CLOCK_SECOND);
     put_number(j, "time/total/microseconds", cpu_us % CLOCK_SECOND);
     for (size_t i = 0; i < sizeof unknown / sizeof *unknown; i++)

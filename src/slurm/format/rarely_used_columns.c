@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "slurm/format/columns.h"
+#include "core/job/attempt_time.h"
 #include "slurm/format/job_values.h"
 
 #define ROW const struct slurm_job *j = row
@@ -72,6 +73,12 @@ static void restarts(struct text *t, const void *row)
 {
     VIEW;
     text_addf(t, "%u", v->attempt > 1 ? v->attempt - 1 : 0);
+}
+
+static void suspended(struct text *t, const void *row)
+{
+    ROW;
+    slurm_add_sacct_duration(t, job_view_attempt_off_us(j->v, j->now_wall_us));
 }
 
 static void tres(struct text *t, const void *row)
@@ -269,7 +276,7 @@ const struct slurm_field slurm_sacct_rare_fields[] = {
     { 0, "ResvCPU", NULL, 10, nothing },
     { 0, "ResvCPURAW", NULL, 10, nothing },
     { 0, "SubmitLine", NULL, 20, nothing },
-    { 0, "Suspended", NULL, 10, no_time },
+    { 0, "Suspended", NULL, 10, suspended },
     { 0, "SystemCPU", NULL, 10, nothing },
     { 0, "TRESUsageInAve", NULL, 14, nothing },
     { 0, "TRESUsageInMax", NULL, 14, nothing },

@@ -305,8 +305,6 @@ def test_scontrol_writes_a_script_and_refuses_what_cannot_be(slurm, box):
     assert "Invalid job id specified" in slurm("scontrol write batch_script 999", 1).stderr
     command = slurm("divvy submit --hold true").stdout.split()[0].strip("#")
     assert f"divvy show {command}" in slurm(f"scontrol write batch_script {command}", 1).stderr
-    for verb, said in ("suspend", f"scontrol requeuehold {job}"), ("resume", f"scontrol release {job}"):
-        assert said in slurm(f"scontrol {verb} {job}", 1).stderr
 
 
 @pytest.mark.root

@@ -412,8 +412,9 @@ static void invalid_accounts_and_qos_are_rejected(void **state)
             "  c: {preempts: [a], preempt: requeue}\n",
             "divvy.yaml:2:17: preempts: a preempts b, which in turn preempts a, so their jobs "
             "might never finish; break the cycle");
-    refused("qos:\n  a: {preempt: kill}\n", "divvy.yaml:2:16: preempt: 'kill' is not a preemption "
-                                            "mode; use never, requeue, cancel or signal:NAME");
+    refused("qos:\n  a: {preempt: kill}\n",
+            "divvy.yaml:2:16: preempt: 'kill' is not a preemption "
+            "mode; use never, pause, requeue, cancel or signal:NAME");
     refused("qos:\n  a: {accounts: [b]}\n", "divvy.yaml:2:17: accounts: there is no account 'b'");
     refused("default_qos: fast\n", "divvy.yaml:1:14: default_qos: there is no QOS 'fast'");
     refused("las: [2h, 1h]\n",

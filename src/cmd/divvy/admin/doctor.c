@@ -81,6 +81,7 @@ static char **fault_warnings(const struct daemon_view *v)
         "arbiter_failed",      "backup_failed",  "card_undecided",  "database_missing",
         "filter_not_enforced", "filter_removed", "monitor_stopped", "mps_server",
         "timeslice_failed",    "host_crash",     "job_stuck",       "not_allowed",
+        "pause_failed",
     };
     char **all = NULL;
     for (size_t i = 0; i < ARRAY_LEN(codes); i++) {

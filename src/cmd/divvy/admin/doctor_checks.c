@@ -18,6 +18,7 @@
 #include "client/command/libexec.h"
 #include "client/rpc/personal_queue.h"
 #include "cmd/divvy/admin/waiting_layout.h"
+#include "cmd/divvy/verify/verify_pause.h"
 #include "config/divvyd_config.h"
 #include "core/service/service_view.h"
 #include "doctor/kubernetes/gather.h"
@@ -257,6 +258,18 @@ static void check_services(const struct session *s, struct findings *found)
     }
 }
 
+/* A failure is among divvyd's warnings. */
+static void check_pausing(const struct session *s, struct facts *f)
+{
+    AUTO_PTR(client_close) struct client *c = NULL;
+    AUTO(verify_finding) struct verify_finding proof = {};
+    if (client_open(s->root, &c, NULL) < 0)
+        return;
+    (void)verify_pause(c, &proof); /* `missed` also says why it does not apply */
+    for (size_t i = 0; i < strv_count(proof.missed); i++)
+        add_unseen(f, "that a paused job can leave its GPU", proof.missed[i]);
+}
+
 /* Only advice, because a large cluster always has a node in repair. */
 static void check_drained_nodes(struct facts *f, struct findings *found)
 {
@@ -326,6 +339,7 @@ void doctor_checks_run(const struct session *s, struct facts *f, struct findings
     if (f->daemon == FACT_YES) {
         waiting_layout_check(s, &f->managed, found);
         check_services(s, found);
+        check_pausing(s, f);
     }
     check_superseded_queue(s, found);
     findings_finalize(found, f->root);

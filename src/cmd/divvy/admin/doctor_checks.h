@@ -6,6 +6,7 @@
  *     divvy kubernetes check   if a GPU is in pool kubernetes
  *     divvy layout status      if divvyd runs
  *     divvy service list       if divvyd runs
+ *     divvy verify             its check `pause`, if divvyd runs
  *
  * What `divvy health` shows is among the facts, and has rules in doctor/rules. Those rules run
  * first, except on a login node: it needs no driver and no divvyd, but Slurm must answer.

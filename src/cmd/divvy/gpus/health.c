@@ -57,10 +57,17 @@ static const struct json_row cuda_rows[] = {
     { NULL },
 };
 
+static const struct json_row pause_rows[] = {
+    { "result", GPU(pause_result), JSON_REQUIRED },
+    { "cause", GPU(pause_cause) },
+    { NULL },
+};
+
 static const struct json_row gpu_rows[] = {
     { "gpu", GPU(ordinal), JSON_REQUIRED },
     { "", JSON_STRUCT_AT(struct health_view_gpu, health), .rows = part_rows },
     { "cuda", JSON_GROUP, .rows = cuda_rows },
+    { "pause", JSON_GROUP, .rows = pause_rows },
     { "pool", GPU(pool) },
     { "closed", GPU(closed) },
     { "asks", GPU(needs_decision) },

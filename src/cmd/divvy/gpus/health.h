@@ -21,6 +21,7 @@ struct health_view { /* too large for the stack */
         } events[HEALTH_VIEW_ITEMS_MAX];
         size_t slice_count, event_count;
         const char *cuda_result, *cuda_cause, *cuda_remedy, *cuda_library, *reset_error;
+        const char *pause_result, *pause_cause;
         const char *pool, *closed; /* `closed`: why it takes no jobs, if that is no fault */
         int64_t cuda_error;        /* 0: none */
         bool needs_decision;

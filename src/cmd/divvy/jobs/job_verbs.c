@@ -337,7 +337,7 @@ static void confirm(const struct verb_call *call)
         action = "resumed";
     if (call->signal.signal == SIGSTOP) {
         action = "paused";
-        remark = "; a paused job keeps its GPU, and its time counts";
+        remark = "; after SIGSTOP, a job keeps its GPU, and its time counts";
     }
     job_ids_confirm(call->session, action, &call->done, remark);
 }

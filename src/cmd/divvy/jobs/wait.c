@@ -278,7 +278,7 @@ static int wait_one(const struct session *s, struct client *c, struct wait_call 
         report_failure(c, call, &v);
     if (!job_state_ended(v.state) && call->unfinished++ < FAILURES_NAMED)
         subcommand_note("%s%s is still %s", id_prefix("#"), job_label(&v.facts).text,
-                        job_state_name(v.state));
+                        v.paused ? "paused" : job_state_name(v.state));
     note_groups_add(&call->notes, job_label(&v.facts), v.notes, false);
     if (call->json)
         print_json(c, call, id, &v);

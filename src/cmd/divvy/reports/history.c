@@ -18,6 +18,7 @@
 #include "client/command/option_rows.h"
 #include "core/proto/usage_ratios.h"
 #include "client/rpc/reason_format.h"
+#include "core/job/attempt_time.h"
 #include "core/replay/request_options.h"
 
 #define HOUR_US 3.6e9
@@ -131,7 +132,8 @@ static void row_csv(struct text *t, const struct job_view *v, json_t *j)
     options_csv(t, &v->request);
     text_add(t, ",");
     time_csv(t, job_eligible_wall_us(&v->facts));
-    text_addf(t, ",%u\n", v->nice);
+    text_addf(t, ",%u,%.0f\n", v->nice,
+              (double)job_view_attempt_off_us(v, v->end_wall_us) / (double)CLOCK_SECOND);
 }
 
 static void row_table(struct table *t, const struct job_view *v, json_t *j, int64_t now_us,
@@ -147,8 +149,7 @@ static void row_table(struct table *t, const struct job_view *v, json_t *j, int6
     request_add_text(&asks, &v->request);
     job_view_add_node_count(&asks, v);
     text_add(&state, job_run_word(v));
-    text_add_duration(&ran,
-                      v->end_wall_us > v->start_wall_us ? v->end_wall_us - v->start_wall_us : 0);
+    text_add_duration(&ran, job_view_attempt_run_us(v, v->end_wall_us));
     screen_add_timestamp(&ended, v->end_wall_us, now_us);
     if (v->attempt > 1)
         text_addf(&state, ", attempt %u", v->attempt);
@@ -205,7 +206,7 @@ struct output {
 
 static const char csv_head[] = "id,user,account,qos,name,gpus,slice,gpu_mem,gpu_compute,submitted,"
                                "started,ended,limit,state,attached,memory,cpus,gpu_mem_max,mps,no_"
-                               "shim,gpu_mem_used,gpu_load,gpu_options,eligible,nice\n";
+                               "shim,gpu_mem_used,gpu_load,gpu_options,eligible,nice,off_gpu\n";
 
 static void write_json(const struct output *o, json_t *list, struct text *ret)
 {

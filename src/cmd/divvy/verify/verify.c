@@ -8,6 +8,7 @@
 #include "client/command/interrupt.h"
 #include "cmd/divvy/verify/verify_all.h"
 #include "cmd/divvy/verify/verify_filter.h"
+#include "cmd/divvy/verify/verify_pause.h"
 #include "cmd/divvy/verify/verify_record.h"
 #include "cmd/divvy/verify/verify_report.h"
 #include "cmd/divvy/verify/verify_return_to_service.h"
@@ -88,6 +89,7 @@ static int verify(const struct session *s, struct client *c, const struct verify
     v.shim = call->shim;
     int r = try_all(s, &v, call->wait, report.findings, &e);
     report.has_filter = r >= 0 && verify_filter(c, &report.findings[VERIFY_OUTSIDE]);
+    report.has_pause = r >= 0 && verify_pause(c, &report.findings[VERIFY_PAUSE]);
     int status = interrupted ? 128 + interrupted
                  : r < 0     ? subcommand_fail(s, &e)
                              : verify_report_print(s, &report);

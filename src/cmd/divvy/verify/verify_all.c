@@ -9,6 +9,7 @@
 #include "cmd/divvy/verify/doctor_bundle.h"
 #include "cmd/divvy/verify/verify_features.h"
 #include "cmd/divvy/verify/verify_filter.h"
+#include "cmd/divvy/verify/verify_pause.h"
 #include "cmd/divvy/verify/verify_record.h"
 #include "cmd/divvy/verify/verify_report.h"
 #include "cmd/divvy/verify/verify_run.h"
@@ -404,6 +405,7 @@ static int test_everything(struct run *r, struct err *e)
     test_pair(r);
     verify_features_vgpu(inv, &r->report.findings[VERIFY_VGPU]);
     r->report.has_filter = verify_filter(r->v.client, &r->report.findings[VERIFY_OUTSIDE]);
+    r->report.has_pause = verify_pause(r->v.client, &r->report.findings[VERIFY_PAUSE]);
     explain_skipped_slices(r);
     explain_gaps(r);
     return 0;

@@ -25,6 +25,7 @@ static const struct verify_check_info check_infos[VERIFY_ROW_COUNT] = {
     [VERIFY_RELEASED] = { "back", "leaves it free for others", "docs/admin/security.md" },
     [VERIFY_KERNEL] = { "kernel", "computes a correct result", "docs/reference/hardware.md" },
     [VERIFY_OUTSIDE] = { "outside", "is the only way to open it", "docs/admin/security.md" },
+    [VERIFY_PAUSE] = { "pause", "leaves it during a pause", "docs/reference/stops.md" },
     [VERIFY_SLICE] = { "slice", "computes on a slice too", "docs/admin/partitioning.md" },
     [VERIFY_PAIR] = { "pair", "computes on two GPUs", "docs/user/jobs.md" },
     [VERIFY_SHIM] = { "shim", "is limited by the CUDA shim", "docs/admin/sharing.md" },

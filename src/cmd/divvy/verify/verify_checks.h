@@ -30,6 +30,7 @@ enum verify_check {
     VERIFY_KERNEL,              /* a kernel runs on it, and its result is right */
     VERIFY_CHECK_COUNT,         /* of the checks above, which every round of probe jobs makes */
     VERIFY_OUTSIDE = VERIFY_CHECK_COUNT, /* verify_filter.h */
+    VERIFY_PAUSE,                        /* verify_pause.h */
     /* Only with --all: */
     VERIFY_SLICE, /* VERIFY_KERNEL for slices */
     VERIFY_PAIR,  /* one job computes on two GPUs, with VERIFY_ISOLATION if that applies */

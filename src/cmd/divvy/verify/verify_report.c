@@ -15,9 +15,17 @@ static bool is_listed(const struct verify_report *r, enum verify_check i)
 {
     if (i == VERIFY_OUTSIDE)
         return r->has_filter;
+    if (i == VERIFY_PAUSE)
+        return r->has_pause;
     if (verify_torch_is_check(i))
         return r->has_torch;
     return i < VERIFY_CHECK_COUNT || r->bundle;
+}
+
+/* That is no fault of the host, so it gets a remark instead of a row. */
+static bool lacks_pause(const struct verify_report *r)
+{
+    return !verify_finding_applies(&r->findings[VERIFY_PAUSE]);
 }
 
 static const char *result_of(const struct verify_finding *f)
@@ -57,6 +65,8 @@ static int print_json(const struct verify_report *r)
     auto_json json_t *j = json_object();
     json_put(j, "promises", verify_report_checks(r));
     json_put(j, "kernel", finding_json(r, VERIFY_KERNEL));
+    if (lacks_pause(r))
+        json_put(j, "pause", finding_json(r, VERIFY_PAUSE));
     if (r->bundle)
         json_put_text(j, "bundle", r->bundle);
     return subcommand_print_json(j);
@@ -82,6 +92,13 @@ static void add_row(struct table *t, const struct verify_report *r, enum verify_
     table_cell(t, seen.buf);
 }
 
+static void note_pause(const struct verify_report *r)
+{
+    AUTO(text) struct text why = TEXT_INIT;
+    verify_finding_add_text(&why, &r->findings[VERIFY_PAUSE]);
+    subcommand_note("a paused job cannot leave its GPU: %s", why.buf);
+}
+
 static int print_table(const struct session *s, const struct verify_report *r)
 {
     AUTO(table) struct table t = TABLE_INIT;
@@ -96,7 +113,10 @@ static int print_table(const struct session *s, const struct verify_report *r)
         if (is_listed(r, i))
             add_row(&t, r, i);
     table_draw(&t, &s->screen, &out);
-    return subcommand_print(&out);
+    int status = subcommand_print(&out);
+    if (lacks_pause(r))
+        note_pause(r);
+    return status;
 }
 
 static bool is_inconclusive(enum verify_check check, const struct verify_finding *f)

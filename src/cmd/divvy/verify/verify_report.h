@@ -15,6 +15,7 @@ struct verify_report {
     struct verify_finding findings[VERIFY_ROW_COUNT];
     bool has_torch;     /* the user's Python has PyTorch; otherwise its checks are not listed */
     bool has_filter;    /* there is a finding VERIFY_OUTSIDE */
+    bool has_pause;     /* VERIFY_PAUSE applies */
     const char *bundle; /* its path with --all, which has all findings; otherwise NULL */
 };
 void verify_report_done(struct verify_report *r);

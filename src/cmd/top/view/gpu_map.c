@@ -6,6 +6,7 @@
 
 #include "base/macros.h"
 #include "base/parse/json_fields.h"
+#include "client/render/gpus_view.h"
 #include "client/render/terminal_capabilities.h"
 #include "cmd/top/model/short_text.h"
 #include "cmd/top/view/sparkline.h"
@@ -399,7 +400,7 @@ static int draw_most_interesting(const struct model *m, struct canvas *c, const 
     return y + 1;
 }
 
-int gpu_map_draw(const struct model *m, struct canvas *c, int y, int lines)
+static int draw_gpus(const struct model *m, struct canvas *c, int y, int lines)
 {
     struct geometry g = geometry_for(&m->server, c->width);
     int count = (int)m->server.inventory.gpu_count;
@@ -415,4 +416,31 @@ int gpu_map_draw(const struct model *m, struct canvas *c, int y, int lines)
         y += 1 + g.two_lines;
     }
     return y;
+}
+
+/* These jobs hold nothing, so they have no tile. */
+static void add_paused(struct text *t, const struct server_state *s)
+{
+    for (size_t i = 0; i < s->inventory.gpu_count; i++) {
+        const struct inventory_gpu *g = &s->inventory.gpus[i];
+        if (!g->paused_count)
+            continue;
+        text_add(t, t->len ? "; off " : "paused off ");
+        if (s->cluster)
+            text_addf(t, "%s:", server_state_node(s, i));
+        text_addf(t, "gpu%u: ", g->gpu.ordinal);
+        gpus_add_paused(t, &s->inventory, g);
+    }
+}
+
+int gpu_map_draw(const struct model *m, struct canvas *c, int y, int lines)
+{
+    AUTO(text) struct text paused = TEXT_INIT;
+    add_paused(&paused, &m->server);
+    if (!paused.len || lines < 2)
+        return draw_gpus(m, c, y, lines);
+    y = draw_gpus(m, c, y, lines - 1);
+    int x = geometry_for(&m->server, c->width).left + 1;
+    (void)canvas_put(c, x, y, CANVAS_REST, STYLE_WARNING, paused.buf);
+    return y + 1;
 }

@@ -151,7 +151,7 @@ static void add_notes_of(struct table *t, const struct inventory_gpu *g, int64_t
         add_vgpu_notes(t, g);
     if (g->reserved[0])
         add_note(t, g, COLOUR_WAIT, g->reserved);
-    if (g->in_the_way[0]) {
+    if (gpus_shows_blocker(g)) {
         auto_free char *line = text_fmt("cannot be reconfigured now: %s", g->in_the_way);
         add_note(t, g, COLOUR_WAIT, line);
     }

@@ -1,6 +1,6 @@
 // The map: one row for each GPU, with slices at their true position.
 import { h } from './dom.js';
-import { duration, gpuName, model, size, time, utilization } from './format.js';
+import { duration, gpuName, model, size, taskLabel, time, utilization } from './format.js';
 import { cellsOf, closure, fault, idleTime } from './gpu_cells.js';
 import { healthCause } from './reasons.js';
 import { has, join, t } from './words.js';
@@ -57,12 +57,22 @@ function box(gpu, cell, me) {
 }
 
 /**
+ * They have left the GPU, so they have no cell.
+ * @param {Gpu} gpu
+ */
+function pausedJobs({ paused: first, paused_count: count = 0 }) {
+  if (!first) return '';
+  const names = join([taskLabel(first, first.job), first.user, first.name], ' ') || t('map.a_job');
+  return t('map.paused', { names, n: count - 1 || null });
+}
+
+/**
  * What the cells do not show.
  * @type {(gpu: Gpu, cells: Cell[]) => string}
  */
 function remark(gpu, cells) {
   const explained = !cells[0].hold && cells[0].width === 1 && ['fault', 'closed'].includes(cells[0].state);
-  if (explained && !gpu.slices?.length && !gpu.vgpu?.missing) return '';
+  if (explained && !gpu.slices?.length && !gpu.vgpu?.missing) return pausedJobs(gpu);
   const problem = fault(gpu);
   const others = (gpu.processes ?? []).filter(
     (one) => one.stranger && !cells.some((cell) => cell.state === 'unmanaged' && cell.hold?.pid === one.pid),
@@ -75,6 +85,7 @@ function remark(gpu, cells) {
       health && join([health, healthCause(gpu)], t('colon')),
       !problem && ['off', 'queue'].includes(gpu.pool) && closure(gpu),
       gpu.vgpu?.missing && t('vgpu.missing', { n: gpu.vgpu.missing }),
+      pausedJobs(gpu),
       gpu.mig_stuck && gpu.in_the_way && t('map.mig_blocked', { text: gpu.in_the_way }),
       others.length && t('map.unmanaged', { names: join(names, t('list')), n: others.length - names.length || null }),
     ],

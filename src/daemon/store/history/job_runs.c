@@ -5,6 +5,7 @@
 #include "daemon/store/db.h"
 
 #define SET_FACT " SET facts = json_set(iif(facts = '', '{}', facts), ?, ?)"
+#define OFF_GPU_US "coalesce(iif(json_valid(pause), json_extract(pause, '$.off_gpu_us'), 0), 0)"
 
 #define WRITERS_MAX 1000 /* a larger sweep appends to its files once its lists change */
 
@@ -15,7 +16,8 @@ struct run_totals store_count_runs(struct store *s, uint64_t id)
     query_open(&q, s,
                "WITH RECURSIVE chain (id) AS (SELECT ? UNION ALL"
                " SELECT rerun_id FROM chain CROSS JOIN jobs USING (id) WHERE rerun_id > chain.id)"
-               " SELECT count(*), coalesce(sum(max(ended_wall_us - started_wall_us, 0)), 0),"
+               " SELECT count(*),"
+               " coalesce(sum(max(ended_wall_us - started_wall_us - " OFF_GPU_US ", 0)), 0),"
                " (SELECT total(held) FROM chain CROSS JOIN history ON history.job_id = chain.id)"
                " FROM chain CROSS JOIN attempts ON job_id = chain.id WHERE started_wall_us > 0");
     query_bind_u64(&q, id);

@@ -63,10 +63,17 @@ static const char *fact(const char *facts, const char *quoted_key)
     return at && (!why || at < why) ? at + strlen(quoted_key) : NULL;
 }
 
+static int64_t time_fact(const char *facts, const char *quoted_key)
+{
+    const char *number = fact(facts, quoted_key);
+    return number ? strtoll(number, NULL, 10) : 0;
+}
+
 static void read_facts(const char *facts, struct job_view *v)
 {
-    const char *eligible = fact(facts, "\"eligible_wall_us\":");
-    v->eligible_wall_us = eligible ? strtoll(eligible, NULL, 10) : 0;
+    v->eligible_wall_us = time_fact(facts, "\"eligible_wall_us\":");
+    v->off_gpu_us = time_fact(facts, "\"off_gpu_us\":");
+    v->left_wall_us = time_fact(facts, "\"left_gpu_wall_us\":");
     v->request.benchmark = fact(facts, "\"benchmark\":") != NULL;
     v->tenant = fact(facts, "\"tenant\":") != NULL;
     text_fit(v->service, sizeof v->service, fact(facts, "\"service\":") ? "any" : "");

@@ -32,7 +32,8 @@ static void preemption_modes_are_parsed(void **state)
     struct err e = ERR_INIT;
     assert_int_equal(qos_preempt_parse("kill", &preempt, &signal, &e), -EINVAL);
     assert_string_equal(
-        e.text, "'kill' is not a preemption mode; use never, requeue, cancel or signal:NAME");
+        e.text,
+        "'kill' is not a preemption mode; use never, pause, requeue, cancel or signal:NAME");
     assert_int_equal(qos_preempt_parse("signal:KILL", &preempt, &signal, NULL), -EINVAL);
 }
 
