@@ -6,7 +6,8 @@ from source_tree import ROOT
 
 MEMBERS = "nominal_us|bound_us|extended_us|spent_us|soft_time|default_limit"
 ASSIGNMENT = re.compile(rf"\w(->|\.)({MEMBERS}) [-+|]?= |\bj->limit_us [-+]?= ")
-SCHEDULER_ENTRIES = {"core/sched/job_entry.c", "core/sched/services/sched_services.c"}  # copies in struct entry
+# They change only the scheduler's copy of a job.
+SCHEDULER_ENTRIES = {"core/sched/job_entry.c", "core/sched/services/sched_services.c", "daemon/jobs/off_gpu.c"}
 
 
 def test_no_other_file_assigns_them():

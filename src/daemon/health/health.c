@@ -25,18 +25,6 @@ static void log_write_error(int r, const struct err *e)
 
 /* ---- per-GPU records ---- */
 
-struct health_record *health_record_of(struct daemon *d, const char *gpu_uuid)
-{
-    struct health_tracker *all = d->health;
-    for (size_t i = 0; i < all->count; i++)
-        if (strcmp(all->list[i]->uuid, gpu_uuid) == 0)
-            return all->list[i];
-    struct health_record *p = mem_new(sizeof *p);
-    text_fit(p->uuid, sizeof p->uuid, gpu_uuid);
-    ARRAY_ROOM(all->list, all->alloc, all->count + 1);
-    return all->list[all->count++] = p;
-}
-
 static void health_record_free(struct daemon *d, struct health_record *p)
 {
     cuda_check_done(&p->cuda);

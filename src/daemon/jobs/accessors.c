@@ -122,6 +122,16 @@ const struct estimate_accuracy *jobs_start_estimates(const struct daemon *d)
     return &d->jobs->estimate_accuracy;
 }
 
+void job_defer_action(struct job *j)
+{
+    struct daemon *d = j->daemon;
+    if (j->todo)
+        return;
+    j->todo = true;
+    ARRAY_ROOM(d->jobs->todo, d->jobs->todo_alloc, d->jobs->todo_count + 1);
+    d->jobs->todo[d->jobs->todo_count++] = j;
+}
+
 struct job *jobs_take_deferred(struct daemon *d)
 {
     if (!d->jobs->todo_count)

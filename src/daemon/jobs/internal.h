@@ -93,12 +93,18 @@ struct jobs {
     struct saved_reservations reservations;
 };
 
-/* ---- jobs.c ---- */
+/* ---- scheduler_entry.c ---- */
 
+/* A time of submission, on the boot clock. */
+int64_t jobs_submit_boot_us(int64_t wall_us);
 /* Adds a job to the scheduler. */
 void jobs_queue(struct job *j);
 /* Gives a job that runs in the scheduler no more CPUs and RAM than it had when it started. */
 void job_restore_needs(const struct job *j);
+/* The user whose stored fair-share usage has the job's, or USAGE_OF_ALL. */
+uid_t job_payer(const struct job *j);
+/* Saves that usage as the scheduler has it. Requires an open transaction. */
+void job_save_usage(const struct job *j, struct now now);
 
 /* ---- job_storage.c ---- */
 
@@ -194,10 +200,5 @@ bool corresponding_is_never(const struct job *j);
 
 /* Call in the transaction that records the end of a job. */
 void failure_limit_apply(const struct job *ended);
-
-/* The user whose stored fair-share usage has the job's, or USAGE_OF_ALL. */
-uid_t job_payer(const struct job *j);
-/* Saves that usage as the scheduler has it. Requires an open transaction. */
-void job_save_usage(const struct job *j, struct now now);
 
 #endif

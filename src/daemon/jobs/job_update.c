@@ -134,23 +134,6 @@ struct job_time_default job_default_time(struct daemon *d, const struct job_attr
                                           sched_max_time_us(d->sched, f, c->max_time_us) };
 }
 
-int64_t job_bound_us(const struct job *j, int64_t stated_us, int64_t start_wall_us)
-{
-    int64_t bound_us = share_time_bound_us(stated_us, j->daemon->config.max_time_us);
-    return MAX_OF(stated_us, eligibility_time_limit(j, bound_us, start_wall_us));
-}
-
-int64_t job_pending_bound_us(const struct job *j)
-{
-    const struct daemon *d = j->daemon;
-    if (!share_time_applies(&j->facts) || !gpus_have_snapshot(d))
-        return 0;
-    struct request r = job_effective_request(j);
-    if (!share_time_may_share(gpus_cached_inventory(d), &r))
-        return 0;
-    return job_bound_us(j, j->limit_us, clock_now().wall_us);
-}
-
 /* `f` has the job's attributes with another time limit. */
 static int apply_limit(struct job *j, const struct job_attrs *f, struct err *e)
 {

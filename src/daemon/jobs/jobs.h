@@ -467,8 +467,7 @@ uint64_t node_memory(const struct daemon *d);
 uint64_t node_cpu_milli(const struct daemon *d);
 /* Sets the scheduler's node limits. Per-GPU defaults count only if cgroups enforce them. */
 void node_policy(const struct daemon *d, struct sched_policy *p);
-/* The RAM of stuck jobs, and of paused jobs' copies. Before a cycle, node_tick sets it aside. */
-uint64_t node_unscheduled_bytes(const struct daemon *d);
+/* Call before a cycle. Sets aside the RAM of stuck jobs, and of paused jobs' copies. */
 void node_tick(struct daemon *d);
 void node_view(struct daemon *d, struct daemon_view *v);
 /*

@@ -80,7 +80,16 @@ void node_policy(const struct daemon *d, struct sched_policy *p)
     p->node.mem_shares = p->node.mem_shares && d->cgroup_root[0];
 }
 
-uint64_t node_unscheduled_bytes(const struct daemon *d)
+/* The RAM of a paused job that its entry in the scheduler lacks. */
+static uint64_t off_gpu_ram_bytes(const struct job *j)
+{
+    const struct pause_record *p = j->attempt->pause;
+    if (!job_may_be_off_gpu(j))
+        return 0;
+    return p->away ? p->ram_bytes : p->request.gpu_bytes;
+}
+
+static uint64_t unscheduled_bytes(const struct daemon *d)
 {
     uint64_t bytes = 0;
     for (size_t i = 0; i < jobs_active_count(d); i++) {
@@ -92,7 +101,7 @@ uint64_t node_unscheduled_bytes(const struct daemon *d)
 
 void node_tick(struct daemon *d)
 {
-    d->schedule |= sched_ram_set_unavailable(d->sched, node_unscheduled_bytes(d));
+    d->schedule |= sched_ram_set_unavailable(d->sched, unscheduled_bytes(d));
 }
 
 void node_view(struct daemon *d, struct daemon_view *v)
@@ -102,7 +111,7 @@ void node_view(struct daemon *d, struct daemon_view *v)
     node_policy(d, &p);
     v->mem_bytes = p.node.mem_bytes;
     v->cpu_milli = p.node.cpu_milli;
-    v->mem_used_bytes = used.mem_bytes + (p.node.mem_bytes ? node_unscheduled_bytes(d) : 0);
+    v->mem_used_bytes = used.mem_bytes + (p.node.mem_bytes ? unscheduled_bytes(d) : 0);
     v->cpu_used_milli = used.cpu_milli;
 }
 

@@ -48,14 +48,6 @@ void off_gpu_adapt_request(const struct job *j, struct sched_job *s)
         s->nominal_us += s->earlier_run_us;
 }
 
-uint64_t off_gpu_ram_bytes(const struct job *j)
-{
-    const struct pause_record *p = j->attempt->pause;
-    if (!job_may_be_off_gpu(j))
-        return 0;
-    return p->away ? p->ram_bytes : p->request.gpu_bytes;
-}
-
 void off_gpu_update_hold(struct job *j)
 {
     if (!job_is_released(j))

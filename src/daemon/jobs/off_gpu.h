@@ -33,8 +33,6 @@ void off_gpu_update_hold(struct job *j);
 void off_gpu_reschedule(struct job *j);
 /* Turns `s` into what a job that is away asks for: its own GPU, and the rest of its time and RAM. */
 void off_gpu_adapt_request(const struct job *j, struct sched_job *s);
-/* The RAM of the job that its entry in the scheduler lacks. */
-uint64_t off_gpu_ram_bytes(const struct job *j);
 
 /* Call with the boot time of an attempt's exit, once its `pause-state` has been read. */
 void off_gpu_on_exit(struct job *j, int64_t ended_boot_us);
