@@ -48,6 +48,7 @@ NOT_SUGGESTED = {
     "divvy layout plan": "advice_text.c",
     "divvy mig-parted": "mig_parted.c",
     "divvy queue --mine --json ...": "remove_script.c",
+    "divvy resume may ...": "pause_progress.c",
     "divvy run": "job_options.c resumable_option.c run_subcommand.c",
     "divvy service list --json ...": "remove_script.c",
     "divvy show": "resize_requests.c",

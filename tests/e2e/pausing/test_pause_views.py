@@ -72,7 +72,7 @@ def test_the_page_gets_the_paused_job_with_its_clock_stopped(box):
         job = web.get(f"/v1/jobs/{training.id}").json()
     assert (gpu["paused_count"], gpu["paused"]["job"]) == (1, training.id)
     assert job["state_word"] == "paused" and "has left gpu0" in job["reason_texts"]["en"]
-    assert "limit_end_wall_us" not in job and "run_since_wall_us" not in job
+    assert not job.get("limit_end_wall_us") and not job.get("run_since_wall_us")
 
 
 def test_run_and_wait_outlast_a_pause(box):

@@ -410,7 +410,7 @@ int subcommand_history(struct session *s, int argc, char **argv)
     filter_to_history_filter(&call.filter, &filter);
     bool week = !days && !call.last;
     filter.newest_first = call.last;
-    filter.from_wall_us = days   ? day_begin(call.period.from_day)
+    filter.from_wall_us = days   ? MAX_OF(day_begin(call.period.from_day), 0)
                           : week ? clock_now().wall_us - 7 * CLOCK_DAY
                                  : 0;
     filter.to_wall_us = days ? day_begin(call.period.to_day) : INT64_MAX;
