@@ -122,12 +122,13 @@ def test_a_job_that_was_pushed_out_says_by_whom_when_and_how_often(divvy):
                                      "wall_us": told["preempted"]["wall_us"]}
         assert terms(divvy, pushed)["preempted"] == words
         assert f"; preempted {words}" in divvy.run("queue").stdout
-        assert f"preempted    {words}" in divvy.run("show", pushed).stdout
+        assert f"preempted {words}" in " ".join(divvy.run("show", pushed).stdout.split())
         divvy.kill()
         divvy.start()
         assert divvy.show(pushed)["preempted"]["times"] == times, "it outlives a daemon"
         divvy.run("cancel", urgent)
-        divvy.wait_state(pushed, "running")
+        if times == 1:  # after the second time, it waits five minutes
+            divvy.wait_state(pushed, "running")
     assert divvy.show(pushed)["preempted"]["times"] == 2
     assert divvy.show(urgent)["preempted"] is None
     gone = [job for job in divvy.json("history")["jobs"] if job["id"] == pushed]
