@@ -87,7 +87,9 @@ static bool node_suffices(struct attempt *a, const struct entry *e, const struct
     };
     if (!overruns && is_covered(a, w, &granted))
         return node_fits_now(a->s, &need);
-    a->user.takes = booking_need_taken(a->s, &granted, p);
+    struct node_need gone = granted; /* the booking cannot keep the RAM of paused or stuck jobs */
+    gone.mem_bytes += a->s->node.unavailable_bytes;
+    a->user.takes = booking_need_taken(a->s, &gone, p);
     if (a->lacks_time && !leaves_reserved_node(a, e, &granted, p))
         return false;
     return node_max_runtime_us(a->s, &need, v, a->now) >= limit_us;

@@ -194,7 +194,10 @@ static uint64_t taken_ppm(const struct sched *s, uint64_t amount, uint64_t ppm, 
                           uint64_t most_ppm)
 {
     double requested = whole ? (double)amount / (double)whole * s->node.gpus * PPM : 0;
-    return (double)ppm + requested < (double)most_ppm ? ppm + (uint64_t)requested : most_ppm;
+    if ((double)ppm + requested >= (double)most_ppm)
+        return most_ppm;
+    uint64_t floor_ppm = (uint64_t)requested;
+    return ppm + floor_ppm + ((double)floor_ppm < requested); /* or the rest would not fit */
 }
 
 struct node_need booking_need_taken(const struct sched *s, const struct node_need *need,
