@@ -6,7 +6,8 @@
  * learn the job's processes, and the second to see room.
  *
  * The scheduler decides when a job returns. It returns without its turn, as soon as its GPU is free, if
- * it is being stopped and so needs to save, or if that GPU is to serve no jobs of its kind any more.
+ * it is being stopped and so needs to save, or if that GPU is to serve no jobs of its kind any more, or
+ * none before a reset. It ends as after a GPU fault if it is due to return, and the driver has lost the GPU.
  */
 #ifndef DIVVY_DAEMON_PAUSES_PAUSES_H
 #define DIVVY_DAEMON_PAUSES_PAUSES_H

@@ -1,4 +1,5 @@
 /* Takes the next step of each pause. */
+#include "core/health/evaluate.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/pause_requests.h"
 #include "daemon/health/pause_checks.h"
@@ -168,6 +169,13 @@ static void finish(struct job *j)
             j->state == JOB_ENDING ? ", and has time to save" : "");
 }
 
+/* The reset waits for the job, whose divvy-checkpoint has the GPU open. */
+static bool is_closed_until_reset(const struct inventory_gpu *c)
+{
+    return !health_accepts_jobs(c->health.state) &&
+           health_cleared_by(&c->health) == CLEARED_BY_RESET;
+}
+
 /* The scheduler would never place it there. */
 static bool has_lost_its_gpu(const struct job *j)
 {
@@ -179,7 +187,7 @@ static bool has_lost_its_gpu(const struct job *j)
     bool has_other_kind = home->kind == ALLOCATION_SHARE
                               ? c->mode != MODE_SHARED
                               : c->mode == MODE_SHARED || c->mode == MODE_SLICES;
-    return c->pool != POOL_QUEUE || has_other_kind;
+    return c->pool != POOL_QUEUE || has_other_kind || is_closed_until_reset(c);
 }
 
 static bool returns_without_turn(const struct job *j)
@@ -201,21 +209,38 @@ static void review_released(struct job *j)
 
 /* ---- ends ---- */
 
-static void fail(struct job *j)
+/* No restore can succeed before a reset, which the job prevents. */
+static bool has_dead_gpu(const struct job *j)
 {
-    const struct pause_record *p = record_of(j);
     const struct gpu_record *m = gpus_find(j->daemon, off_gpu_home(j)->gpu_uuid);
+    return m && m->present && (m->last.health == GPU_LOST || m->last.health == GPU_RESET_REQUIRED);
+}
+
+static void end_by_fault(struct job *j, struct reason_clause c)
+{
     struct stop s = stop_by_rule(STOP_GPU_FAULT);
     struct reason why = {};
-    struct reason_clause c = reason_named(REASON_PAUSE_FAILED, NULL, p->state.cause);
-    if (!commit_begin_write(j->daemon))
-        return;
-    if (m)
-        pause_checks_bar(j->daemon, m, p->state.cause);
     c.gpu = off_gpu_home(j)->ordinal;
     reason_add(&why, &c);
     (void)job_stop(j, &s, &why, NULL); /* it may be ending already */
     abandon(j);
+}
+
+static void fail(struct job *j)
+{
+    const struct pause_record *p = record_of(j);
+    const struct gpu_record *m = gpus_find(j->daemon, off_gpu_home(j)->gpu_uuid);
+    if (!commit_begin_write(j->daemon))
+        return;
+    if (m)
+        pause_checks_bar(j->daemon, m, p->state.cause);
+    end_by_fault(j, reason_named(REASON_PAUSE_FAILED, NULL, p->state.cause));
+}
+
+static void end_if_stranded(struct job *j)
+{
+    if (!j->paused_by_owner && has_dead_gpu(j) && commit_begin_write(j->daemon))
+        end_by_fault(j, (struct reason_clause){ .code = REASON_GPU_FAILED });
 }
 
 static void stop_if_expired(struct job *j, struct now now)
@@ -313,13 +338,20 @@ static bool can_act(const struct job *j, struct now now)
            a->pause->changed_boot_us <= now.boot_us;
 }
 
+static bool waits_in_ram(const struct job *j)
+{
+    return job_is_away(j) && record_of(j)->request.out && j->state == JOB_RUNNING;
+}
+
 static void advance(struct job *j, struct now now)
 {
     if (job_is_paused_for_other(j))
         review_purpose(j);
-    if (job_is_away(j) && record_of(j)->request.out && j->state == JOB_RUNNING)
+    if (waits_in_ram(j))
         stop_if_expired(j, now);
-    if (job_is_released(j) && record_of(j)->state.out)
+    if (waits_in_ram(j))
+        end_if_stranded(j);
+    if (job_is_released(j) && record_of(j)->state.out && !record_of(j)->is_abandoned)
         review_released(j);
     if (!record_of(j)->is_abandoned)
         take_step(j);
