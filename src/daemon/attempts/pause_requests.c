@@ -59,7 +59,7 @@ void pause_requests_write(struct job *j)
     KILLPOINT(PAUSE_WRITTEN);
     if (r == 0)
         return;
-    p->request = jobdir_read_pause(dir);
+    p->is_read = false; /* the file still has the earlier request */
     p->changed_boot_us = clock_now().boot_us + RETRY_US;
     if (r != -ENOENT)
         job_log(j, LOG_ERROR, "cannot pause or resume it: %s", e.text);
