@@ -90,7 +90,7 @@ def every_job_ended_as_it_should(w):
 
 
 # From here on the attempt has started, is never started again, and has nobody to tell its end.
-LOSES_A_JOB = {"SUPERVISE_STARTED", "SUPERVISE_LETGO", "SUPERVISE_OVER"}
+LOSES_A_JOB = {"SUPERVISE_STARTED", "SUPERVISE_LETGO", "SUPERVISE_OUT", "SUPERVISE_BACK", "SUPERVISE_OVER"}
 
 
 @check
@@ -140,7 +140,7 @@ def attempts_are_over(w):
 def no_two_attempts_share_a_place(w):
     """Whoever was placed later was placed after the earlier one was cleared."""
     held = {}
-    if w.clock_jumps or w.store_went_back:
+    if w.clock_jumps or w.store_went_back or w.lends_gpus:
         return
     for row in w.rows("SELECT job_id, attempt, place, placed_wall_us, ended_wall_us FROM attempts"
                       f" WHERE started_boot_us > 0 AND {NO_TENANT} ORDER BY placed_wall_us"):

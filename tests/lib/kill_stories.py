@@ -12,6 +12,7 @@ import sys
 
 import harness
 import kill_world
+import pausing
 import vgpu_host
 from clocks import BothClocks
 from gpu_holders import in_mig_mode
@@ -519,6 +520,33 @@ def preemption_with_a_checkpoint(w):
                          "{ trap 'exit 0' USR1; while :; do sleep 0.02; done; }")
     yield
     w.job("urgent", "--gpus", "1", "--qos", "urgent")
+
+
+@story(passes=6, cards=f"rtx4090:1 --driver {pausing.DRIVER}",
+       config=kill_world.CONFIG + pausing.QOS + "node: {memory: 512G}\n")
+def pauses(w):
+    """A job leaves its GPU for its owner, and then for an urgent job. Neither guest would fit beside it."""
+    def has_gpu():
+        return w.state(job) in harness.ENDED or not w.insist(shown).get("paused")
+
+    def shown():
+        with contextlib.suppress(OSError):
+            return w.ask("GET", f"/v1/jobs/{job.id}")[1]
+    w.lends_gpus = True
+    pausing.set_free_ram(w.box)
+    w.until(lambda: pausing.proofs(w.divvy)[0]["result"] == "ok", "a pause is proven")
+    job = w.job("training", "--gpus", "1", body=f"until [ -e {w.out}/go ]; do sleep 0.05; done | "
+                f"{PROBE} --mem 16G --pattern --until-eof >{w.out}/ready")
+    w.until(lambda: (w.out / "ready").exists() and "ready" in (w.out / "ready").read_text(), "it has its memory")
+    w.reach(job, "running")
+    guest = f"exec {PROBE} --mem 16G --pattern --seconds 0"
+    yield
+    w.act(job, "pause")
+    w.reach(w.job("guest", "--gpus", "1", body=guest))
+    w.act(job, "resume")
+    w.until(has_gpu, "it is back")
+    w.reach(w.job("urgent", "--gpus", "1", "--qos", "urgent", body=guest))
+    (w.out / "go").touch()
 
 
 def resumable_job(w, name, body=None):

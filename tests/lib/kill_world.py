@@ -84,6 +84,7 @@ class World:
         self.may_quarantine = self.cuts_may_fail = False
         self.store_went_back = False  # then it knows nothing of slices that were made since
         self.clock_jumps = False  # then wall times say nothing of what came first
+        self.lends_gpus = False  # then an attempt does not hold its place throughout
         self.clients = []
         self.reader = threading.local()  # see one_connection()
 

@@ -1,5 +1,6 @@
 """Servers on which jobs can leave their GPUs, and jobs that check their GPU memory."""
 
+import json
 import pathlib
 
 from clocks import BothClocks
@@ -24,8 +25,14 @@ wait $!
 """
 
 
+def set_free_ram(box, gib=512):
+    """Of the simulated host. Otherwise a copy, which the simulator keeps small, would have to fit into the real one."""
+    (box.machine.folder / "root/proc/meminfo").write_text(f"MemTotal: {512 << 20} kB\nMemAvailable: {gib << 20} kB\n")
+
+
 def start(box, gpus="rtx4090", mode="whole", config="", driver=DRIVER, ram="512G"):
     box.machine.up("--driver", driver, gpus)
+    set_free_ram(box)
     box.divvy.configure(CONFIG % mode + f"node: {{memory: {ram}}}\n" + config)
     divvy = box.divvy.start()
     if driver == DRIVER:
@@ -82,9 +89,27 @@ class Job:
     def output(self):
         return self.divvy.run("log", self.id).stdout
 
+    @property
+    def pid(self):
+        """Of its probe."""
+        return int(until(lambda: self.read("pid"), f"{self.name} has started its probe"))
+
+    def status(self, field):
+        return pathlib.Path(f"/proc/{self.pid}/status").read_text().split(f"{field}:")[1].split()[0]
+
     def is_stopped(self):
-        stat = pathlib.Path(f"/proc/{self.read('pid').strip()}/stat").read_text()
-        return stat.rpartition(") ")[2].startswith("T")
+        return self.status("State") == "T"
+
+    def resident_kib(self):
+        return int(self.status("RssAnon"))
+
+    def is_on_gpu(self):
+        cards = self.box.machine.status()["cards"]
+        return any(p["pid"] == self.pid and p["memory_bytes"] for card in cards for p in card["processes"])
+
+    def file(self, name):
+        """A file of its first attempt's job directory."""
+        return json.loads((self.divvy.root / f"var/lib/divvy/jobs/{self.id}.1/{name}").read_text())
 
     def ready(self):
         until(lambda: "ready" in self.read("out"), f"{self.name} has its GPU memory")

@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 import harness
+import pausing
 from frozen_projects import Project
 from services import Services, free_port, request
 from shim_jobs import GIB, SHARED, total_seen
@@ -107,6 +108,24 @@ def test_an_upgrade_and_the_guides_downgrade_while_work_runs(box):
 
     upgrade(divvy)
     assert divvy.show(newer)["state"] == "completed" and request(port).json()["job"] == replica
+
+
+def test_a_job_that_the_release_has_suspended_stays_on_its_gpu(box):
+    divvy = box.divvy
+    box.machine.up("--driver", pausing.DRIVER, "rtx4090")
+    divvy.configure(pausing.CONFIG % "whole")
+    install(divvy, OLD)
+    divvy.start()
+    training = pausing.Job(box, "training").ready()
+    divvy.run("pause", training.id)
+    harness.until(training.is_stopped, "it is suspended")
+    upgrade(divvy)
+    waiting = pausing.Job(box, "waiting")
+    training.says("keeps its resources")
+    assert training.is_stopped() and training.is_on_gpu() and waiting.shown["state"] == "pending"
+    divvy.run("resume", training.id)
+    training.completes()
+    waiting.completes()
 
 
 def test_a_personal_queue_goes_back_as_its_guide_says(box):
