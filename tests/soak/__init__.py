@@ -18,6 +18,7 @@ it from taking effect.
     workload.py     the actions of users and an operator
     policy.py       the actions that meet the limits of the initial policy
     sweeps.py       the actions with --param and --gpu-mem auto
+    pauses.py       the actions and the fault with jobs that leave their GPU
     faults.py       the faults
     backups.py      a backup under load, and a restore under running work
     processes.py    Divvy's processes, from /proc

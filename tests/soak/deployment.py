@@ -15,11 +15,12 @@ from typing import Any, NamedTuple
 import clocks
 import harness
 import host
+import pausing
 import services
 from reference_server import Server
 
 from . import processes
-from .ledger import Ledger
+from .ledger import Ledger, Run
 from .monitors import Exporter, Page
 
 PATIENCE = 6 * harness.PATIENCE  # a job may wait for many others, and for several faults
@@ -35,11 +36,12 @@ class Profile(NamedTuple):
     spare: int  # a GPU that is neither of these
     most_gpus: int  # of one model
     constant_faults: str  # in the simulator's words
+    pauses: bool = False  # it has a newer driver than its preset, so jobs can leave their GPUs
 
 
 PROFILES = {
     "hgx": Profile({"user1": "nlp-lab", "user2": "vision-lab", "user3": "speech-lab"}, (0, 1), (4, 5, 6, 7), 2, 8,
-                   "nvswitch"),
+                   "nvswitch checkpoint-ms:5", pauses=True),
     "lab": Profile(dict.fromkeys(("user1", "user2", "user3"), "nlp-lab"), (2, 3), (0,), 1, 2, "slow-start:50"),
 }
 USAGE_ERROR = 2
@@ -52,6 +54,9 @@ health: {resets: on}
 driver_timeout: 3s
 event_hook: /etc/divvy/hook
 pam: on
+qos:
+  pausable: {preempt: pause, user_limits: {compute: 1, memory: 1}}
+  urgent: {priority: 1, preempts: [pausable]}
 """
 HOOK = "#!/bin/sh\nwhile [ -e /run/slow-hook ]; do sleep 0.1; done\n"
 # The simulator can only clear all faults of a GPU at once, so files record those that must stay.
@@ -86,7 +91,9 @@ class Deployment:
         self.box, self.name, self.profile, self.long = box, name, PROFILES[name], long
         self.cgroup = host.writable_mount("cgroup2") / box.folder.name  # the parent of all jobs
         self.root = box.divvy.root
-        self.server = Server(box, name)
+        self.server = Server(box, name, sim_options=("--driver", pausing.DRIVER) if self.profile.pauses else ())
+        if self.profile.pauses:
+            pausing.set_free_ram(box)
         self.ledger = Ledger(box.folder / "soak")
         self.clock = clocks.WallClock(box)
         self.clock_offset = 0
@@ -159,6 +166,8 @@ class Deployment:
         server.add_users(OPERATOR)
         with open(self.root / "etc/divvy/divvy.yaml", "a") as file:
             file.write(f"{SETTINGS}cgroup_root: /{self.cgroup.name}\n")
+            if self.profile.pauses and not self.long:
+                file.write("node: {memory: 512G}\n")
         if self.long:
             self._add_long_settings()
         (self.root / "etc/pam.d").mkdir()
@@ -239,6 +248,14 @@ class Deployment:
     def cards(self) -> list[dict]:
         """The simulator's state."""
         return self.box.machine.status()["cards"]
+
+    def on_gpus(self) -> list[Run]:
+        """The ledger's holders at one instant, without those whose memory the simulator has moved to RAM."""
+        holders = self.ledger.holders()
+        if not self.profile.pauses:
+            return holders
+        present = {process["pid"] for card in self.cards() for process in card["processes"]}
+        return [run for run in holders if run.alive() and run.probe in (0, *present)]
 
     @contextlib.contextmanager
     def fact(self, kind: str, gpu: "int | None" = None) -> Iterator[None]:

@@ -18,6 +18,7 @@ from .ledger import Run
 from .processes import Process
 
 BY_POLICY = ("timeout", "oom", "preempted", "cancelled")
+DAMAGED_PATTERN = "5"  # the exit status of divvy-probe
 PERMANENT = ("divvyd", "divvyd-watch", "divvyd-act", "divvy-launcher", "divvy-exporter", "divvy-web")
 ON_DEMAND = ("divvyd-people", "divvyd-archive")
 # Caches that fill during a run: SQLite's, the event feed and the load history.
@@ -44,8 +45,11 @@ def no_allocation_twice(site: Deployment) -> Iterator[str]:
     for run in site.ledger.runs():
         if "collision" in run.events:
             yield f"{run} found {run.events['collision'][0]} in use"
-    holders = site.ledger.holders()
+    holders = site.on_gpus()
     for gpu, uuid in enumerate(site.gpus):
+        runs = [run for run in holders if uuid in run.devices]
+        if len(runs) > 1 and not all(run.share_bytes for run in runs):  # a job that returns checks no lock
+            yield f"gpu{gpu} has several holders, and one has all of it: {runs}"
         shares = [run for run in holders if uuid in run.devices and run.share_bytes]
         if sum(run.share_bytes for run in shares) > site.memory_bytes[gpu]:
             yield f"the shares of gpu{gpu} exceed its memory: {shares}"
@@ -53,7 +57,7 @@ def no_allocation_twice(site: Deployment) -> Iterator[str]:
 
 def guarantees_can_be_kept(site: Deployment) -> Iterator[str]:
     """Those on one GPU total at most its time, and have no neighbor whose launches cannot be delayed."""
-    shares = [run for run in site.ledger.holders() if run.share_bytes and run.name in site.jobs]
+    shares = [run for run in site.on_gpus() if run.share_bytes and run.name in site.jobs]
     for gpu, uuid in enumerate(site.gpus):
         jobs = [site.jobs[run.name] for run in shares if uuid in run.devices]
         ungated = [job for job in jobs if {"--mps", "--no-shim"} & set(job.options)]
@@ -65,7 +69,7 @@ def guarantees_can_be_kept(site: Deployment) -> Iterator[str]:
 
 
 def at_most_three_batch_shares(site: Deployment) -> Iterator[str]:
-    shares = [run for run in site.ledger.holders() if run.share_bytes and run.name in site.jobs and site.jobs[run.name].batch]
+    shares = [run for run in site.on_gpus() if run.share_bytes and run.name in site.jobs and site.jobs[run.name].batch]
     for gpu, uuid in enumerate(site.gpus):
         jobs = [site.jobs[run.name] for run in shares if uuid in run.devices]
         if len(jobs) > 3:
@@ -74,7 +78,7 @@ def at_most_three_batch_shares(site: Deployment) -> Iterator[str]:
 
 def long_jobs_leave_room(site: Deployment) -> Iterator[str]:
     """They leave one GPU, and half of the CPUs and the RAM. Each of them either names its GPU or has none."""
-    running = [site.jobs[run.name] for run in site.ledger.holders() if run.name in site.jobs]
+    running = [site.jobs[run.name] for run in site.on_gpus() if run.name in site.jobs]
     jobs = [job for job in running if job.option("--time") == LONG_LIMIT]
     if len({job.option("--card") for job in jobs} - {""}) == len(site.gpus):
         yield f"long jobs are on every GPU: {', '.join(map(str, jobs))}"
@@ -84,6 +88,13 @@ def long_jobs_leave_room(site: Deployment) -> Iterator[str]:
 
 
 # ---- when all jobs have ended ----
+
+def no_pattern_is_damaged(site: Deployment) -> Iterator[str]:
+    """No fault excuses it."""
+    for run in site.ledger.runs():
+        if run.events.get("error") == [DAMAGED_PATTERN]:
+            yield f"the GPU memory of {run} was damaged"
+
 
 def allocations_fit_requests(site: Deployment) -> Iterator[str]:
     """None is too small, and only a request by size gets a larger one. A slice has a little less than its name says."""

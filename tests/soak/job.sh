@@ -2,9 +2,10 @@
 # job.sh NAME MEMORY LOAD [COMMAND...] - holds its GPUs until $SOAK/finished/NAME or NAME.PID exists.
 #
 # It records its life in $SOAK/ledger (see ledger.py), and locks a file for each device that CUDA
-# shows it. The kernel releases a lock only when its holder is dead, so a lock that is taken proves
-# that two allocations overlap. With a COMMAND, it takes the locks and then becomes that command.
-name=$1 memory=$2 load=$3
+# shows it. The kernel releases a lock only when its holder is dead, so another holder's lock proves
+# that two allocations overlap, unless a pause has moved that holder's memory off the GPU.
+# With a COMMAND, it takes the locks and then becomes that command. The LOAD `pattern` checks its memory.
+name=$1 memory=$2 load=$3 probe=
 shift 3
 
 record()
@@ -12,18 +13,38 @@ record()
     echo "$1 $name ${DIVVY_ATTEMPT:-0.1} ${DIVVY_TASK_ID:-0} $$ ${*:2}" >>"$SOAK/ledger"
 }
 
+is_on_gpu() # PID, or nothing for a holder without a probe
+{
+    [[ -z $1 || $(divvy-sim status --json) =~ \"pid\":\ *$1[^0-9] ]]
+}
+
+has_rival() # DEVICE KIND; the name of a lock is DEVICE.KIND.PID.PROBE
+{
+    local file
+    for file in "$SOAK/locks/$1".*; do
+        [[ $file != *.$2.$$.* && $2$file != share*.share.* ]] || continue
+        flock --shared --nonblock --conflict-exit-code 99 0 <"$file"
+        case $? in
+        0) rm -f "$file" ;;
+        99) is_on_gpu "${file##*.}" && return ;;
+        esac
+    done 2>/dev/null
+    false
+}
+
 lock_devices()
 {
-    local rest=$1 devices=() mode=--exclusive lock
-    [ -z "${DIVVY_GPU_MEM_BYTES:-}" ] || mode=--shared
+    local rest=$1 devices=() kind=whole lock
+    [ -z "${DIVVY_GPU_MEM_BYTES:-}" ] || kind=share
     umask 0
     while [[ $rest =~ \"uuid\":\ \"([^\"]*)\"(.*) ]]; do
         devices+=("${BASH_REMATCH[1]}")
         rest=${BASH_REMATCH[2]}
-        exec {lock}<>"$SOAK/locks/${devices[-1]}"
-        flock --nonblock --conflict-exit-code 99 "$mode" "$lock"
-        [ $? != 99 ] || record collision "${devices[-1]}"
+        exec {lock}<>"$SOAK/locks/new.$$"
+        flock "$lock" && mv "$SOAK/locks/new.$$" "$SOAK/locks/${devices[-1]}.$kind.$$.$probe"
+        ! has_rival "${devices[-1]}" "$kind" || record collision "${devices[-1]}"
     done
+    [[ -z $probe || ${#devices[@]} = 0 ]] || record probe "$probe"
     [[ $1 =~ \"total_bytes\":\ ([0-9]+) ]] && record sees "${BASH_REMATCH[1]}"
     record holds "${DIVVY_GPU_MEM_BYTES:-0}" "${devices[@]}"
 }
@@ -45,6 +66,8 @@ fi
 
 if [ "$memory" = none ]; then
     exec {output}< <(echo no devices && exec sleep 3600)
+elif [ "$load" = pattern ]; then
+    exec {output}< <(exec divvy-probe --json --mem "$memory" --pattern --seconds 3600)
 else
     exec {output}< <(exec divvy-probe --json --mem "$memory" --load "$load" --kernel-us 20000 --seconds 3600)
 fi

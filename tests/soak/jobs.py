@@ -69,18 +69,18 @@ class Job:
             return all(job["state"] in harness.ENDED for job in self.listed())
         return self.show()["state"] in harness.ENDED
 
-    def _describe(self, what: str) -> str:
+    def describe(self, what: str) -> str:
         return f"{self} {what}: {json.dumps(self.site.get(f'/v1/jobs/{self.id}/why').get('summary'))}"
 
     def holding(self) -> "Run | None":
         """Waits until it holds its GPUs. None if it has ended instead."""
-        self.site.wait(lambda: self.site.ledger.holders(self.name) or self.ended(), lambda: self._describe("starts"),
+        self.site.wait(lambda: self.site.ledger.holders(self.name) or self.ended(), lambda: self.describe("starts"),
                        every=0.2)
         return next(iter(self.site.ledger.holders(self.name)), None)
 
     def wait(self) -> bool:
         """Waits for its end. True if that was one which its own behaviour calls for."""
-        self.site.wait(self.ended, lambda: self._describe("ends"), every=0.2)
+        self.site.wait(self.ended, lambda: self.describe("ends"), every=0.2)
         self.over = True
         return self.show()["state"] in self.ends
 

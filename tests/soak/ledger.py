@@ -27,6 +27,11 @@ class Run:
         return self.events.get("holds", [])[1:]
 
     @property
+    def probe(self) -> int:
+        """The process that has its GPU memory, or 0."""
+        return int(self.events.get("probe", ["0"])[0])
+
+    @property
     def share_bytes(self) -> int:
         return self.grown_bytes or int(self.events.get("holds", ["0"])[0])
 

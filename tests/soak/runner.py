@@ -11,7 +11,7 @@ from random import Random
 
 import harness
 
-from . import backups, between_runs, faults, invariants, policy, sweeps, workload
+from . import backups, between_runs, faults, invariants, pauses, policy, sweeps, workload
 from .deployment import Aborted, Deployment
 from .workload import Step
 
@@ -19,14 +19,15 @@ from .workload import Step
 SECONDS_BETWEEN = {"maintenance": 12, "layout_change": 5, "whole_gpu_job": 3, "whole_gpu_instead_of_share": 20,
                    "yielding_services": 15, "routed_services": 10, "competing_guarantees": 10, "backup": 10,
                    "yielding_replica": 30, **between_runs.SECONDS_BETWEEN, **policy.SECONDS_BETWEEN,
-                   **sweeps.SECONDS_BETWEEN}
+                   **pauses.SECONDS_BETWEEN, **sweeps.SECONDS_BETWEEN}
 
 
 class Soak:
     def __init__(self, site: Deployment, seed: int, seconds: float = 0) -> None:
         """Without `seconds`, it is the short soak."""
         self.site, self.seed, self.seconds = site, seed, seconds
-        self.actions, self.faults, self.restarts = ([step for step in steps if seconds or step not in workload.LONG_ONLY]
+        left_out = (set() if seconds else workload.LONG_ONLY) | (set() if site.profile.pauses else workload.NEEDS_PAUSES)
+        self.actions, self.faults, self.restarts = ([step for step in steps if step not in left_out]
                                                     for steps in (workload.ACTIONS, faults.FAULTS, faults.RESTARTS))
         self.rounds = 0
         self.baselines: dict = {}
@@ -102,6 +103,7 @@ class Soak:
         self.check(invariants.no_gpu_idle_without_reason)
         self.check(invariants.no_allocation_twice)
         self.check(invariants.resources_stay_flat, self.baselines)  # before the history is read, which takes memory
+        self.check(invariants.no_pattern_is_damaged)
         self.check(invariants.no_job_lost_or_run_twice)
         self.check(invariants.no_job_killed_within_its_limits)
         self.check(invariants.allocations_fit_requests)

@@ -60,6 +60,13 @@ def test_shares_that_exceed_their_gpu(site):
     assert job.finish()
 
 
+def test_a_damaged_pattern(site, tmp_path):
+    assert findings(invariants.no_pattern_is_damaged, site) == ""
+    harness.write_program(tmp_path / "divvy-probe", "#!/bin/sh\nexit 5\n")
+    site.spawn("", "job.sh", "damaged", "1G", "pattern", PATH=f"{tmp_path}:{site.server.env['PATH']}").communicate()
+    assert "was damaged" in findings(invariants.no_pattern_is_damaged, site)
+
+
 @contextlib.contextmanager
 def outside_the_queue(site, *request: object):
     """A job that runs on a share of 2 GiB, which divvyd has not given it."""

@@ -21,6 +21,7 @@ Step = Callable[[Deployment, Random], bool]
 ACTIONS: list[Step] = []
 LONG_ONLY: set[Step] = set()
 NEEDS_ROOM: set[Step] = set()
+NEEDS_PAUSES: set[Step] = set()
 LAYOUTS = ({"1g.10gb": 2, "2g.20gb": 1, "3g.40gb": 1}, {"3g.40gb": 2}, {"1g.10gb": 7}, {"1g.10gb": 1, "2g.20gb": 3})
 
 
@@ -38,6 +39,12 @@ def long_only(function: Step) -> Step:
 def needs_room(function: Step) -> Step:
     """For an action that the others may keep from taking effect. It then runs alone at the end of the first round."""
     NEEDS_ROOM.add(function)
+    return function
+
+
+def needs_pauses(function: Step) -> Step:
+    """For an action or a fault that runs only on a server whose jobs can leave their GPUs."""
+    NEEDS_PAUSES.add(function)
     return function
 
 
