@@ -14,6 +14,7 @@
 #include "host/cgroup/device_filter.h"
 #include "supervise/container/docker.h"
 #include "supervise/descendants.h"
+#include "supervise/signals/family_order.h"
 
 static void record_limits(const struct jobdir_limits *l, int enforced,
                           struct jobdir_started_task *ret)
@@ -167,8 +168,9 @@ struct signal_request {
     int sig;
     tree_choose_fn chosen;
     void *user;
-    uint64_t pid_sum; /* tells the recipients of one pass from those of the next */
-    bool unsettled;   /* A recipient of SIGSTOP still runs, so it may complete a fork. */
+    uint64_t pid_sum;     /* tells the recipients of one pass from those of the next */
+    struct family *later; /* collects the recipients instead; or NULL */
+    bool unsettled;       /* A recipient of SIGSTOP still runs, so it may complete a fork. */
 };
 
 static void send_one(void *user, pid_t pid)
@@ -177,7 +179,10 @@ static void send_one(void *user, pid_t pid)
     struct proc_stat st;
     if (s->chosen && !s->chosen(s->user, pid))
         return;
-    (void)kill(pid, s->sig); /* it may have exited already */
+    if (s->later)
+        family_add(s->later, pid);
+    else
+        (void)kill(pid, s->sig); /* it may have exited already */
     s->pid_sum += (uint64_t)pid;
     s->unsettled |= s->sig == SIGSTOP && proc_stat_of(pid, &st) && st.runnable;
 }
@@ -192,10 +197,23 @@ static struct signal_request send_to_each(const struct tree *t, struct signal_re
     return s;
 }
 
+static struct signal_request send_first(const struct tree *t, struct signal_request s)
+{
+    AUTO(family) struct family family = {};
+    if (s.sig != SIGSTOP && s.sig != SIGCONT)
+        return send_to_each(t, s);
+    s.later = &family;
+    s = send_to_each(t, s);
+    family_signal(&family, s.sig);
+    s.later = NULL;
+    s.unsettled = true; /* it has looked before the signal */
+    return s;
+}
+
 void tree_signal_some(const struct tree *t, int sig, tree_choose_fn chosen, void *user)
 {
     const struct signal_request request = { .sig = sig, .chosen = chosen, .user = user };
-    struct signal_request earlier = send_to_each(t, request);
+    struct signal_request earlier = send_first(t, request);
     for (int pass = 1; sig == SIGSTOP && pass < STOP_PASSES_MAX; pass++) {
         (void)usleep(STOP_PAUSE_US); /* an early wakeup is harmless */
         struct signal_request latest = send_to_each(t, request);

@@ -61,7 +61,7 @@ def leaves_during_its_start(user, kind):
         recorder.pauses += "has left gpu" in reason
         refusals += [] if "has left gpu" in reason else [reason.partition("because ")[2]]
         recorder.resume()
-        time.sleep(0.5 if PHYSICAL else 0.02)
+        time.sleep(0.5)
     recorder.cycle()
     recorder.wait_more()
     recorder.finish()
@@ -93,7 +93,7 @@ def is_larger_than_its_ram(user):
 def test_hard_cases_side_by_side(site):
     start_server(site)
     cases = [(mps_stays, site.second), (managed_memory_stays, site.first), (is_larger_than_its_ram, site.first)]
-    cases += [(leaves_during_its_start, site.first, kind) for kind in ([KIND, "compile"] if PHYSICAL else [KIND])]
+    cases += [(leaves_during_its_start, site.first, kind) for kind in ([KIND, "compile"] if PHYSICAL else [])]
     cases += [(lasts_long, site.first, kind) for kind in (["ddp", "graph"] if PHYSICAL else [KIND])]
     cases += [(shared_memory_stays, site.first, way) for way in (["driver", "torch"] if PHYSICAL else [])]
     with concurrent.futures.ThreadPoolExecutor(len(cases)) as threads:

@@ -6,12 +6,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/macros.h"
+#include "base/proc.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "cmd/checkpoint/moves.h"
@@ -41,14 +43,28 @@ static int check_apart(const struct moves *m, struct err *e)
     int r = 0;
     for (size_t i = 0; r == 0 && m->count > 1 && i < m->count; i++) {
         auto_free char *maps = read_maps(m->pids[i]);
+        if (!maps)
+            r = err_set(e, -EACCES, "its process %d cannot be examined", (int)m->pids[i]);
         for (size_t k = 0; r == 0 && k < i; k++)
-            if (!maps || mappings_may_share_gpu_memory(maps, all[k]))
+            if (mappings_may_share_gpu_memory(maps, all[k]))
                 r = err_set(e, -ENOTSUP, "its processes %d and %d may share GPU memory",
                             (int)m->pids[k], (int)m->pids[i]);
         strv_add(&all, maps ? maps : "");
     }
     strv_free(all);
     return r;
+}
+
+/* Its tracer is suspended, so it would never answer the driver. */
+static int check_untraced(const struct moves *m, struct err *e)
+{
+    for (size_t i = 0; i < m->count; i++) {
+        auto_free char *status = proc_read(m->pids[i], "status", NULL);
+        const char *tracer = proc_status_value(status, "TracerPid");
+        if (tracer && strtol(tracer, NULL, 10))
+            return err_set(e, -EBUSY, "its process %d runs under a debugger", (int)m->pids[i]);
+    }
+    return 0;
 }
 
 static char *find_library(const struct moves *m)
@@ -103,7 +119,8 @@ static int open_driver(char *const *argv, struct moves *m, struct err *e)
     struct initialization i = {};
     auto_free char *path = argv[ARG_LIBRARY][0] ? text_dup(argv[ARG_LIBRARY]) : find_library(m);
     if (!path)
-        return err_set(e, -ENOENT, "its libcuda was replaced after it started, or cannot be found");
+        return err_set(e, -ENOENT,
+                       "its libcuda has been replaced, or its processes cannot be examined");
     void *library = dlopen(path, RTLD_NOW | RTLD_LOCAL);
     if (!library)
         return err_set(e, -ENOENT, "%s", dlerror());
@@ -130,8 +147,10 @@ static void serve(const struct moves *m)
         struct err e = ERR_INIT;
         if (request == CHECKPOINT_BACK)
             answer(moves_back(m, &e), &e);
+        else if (check_untraced(m, &e) < 0 || check_apart(m, &e) < 0)
+            answer(CHECKPOINT_REFUSED, &e);
         else
-            answer(check_apart(m, &e) < 0 ? CHECKPOINT_REFUSED : moves_out(m, &e), &e);
+            answer(moves_out(m, &e), &e);
     }
 }
 

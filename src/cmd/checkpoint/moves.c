@@ -1,6 +1,8 @@
 #include "cmd/checkpoint/moves.h"
 
 #include <errno.h>
+#include <signal.h>
+#include <sys/wait.h>
 
 #include "base/proc.h"
 
@@ -68,7 +70,7 @@ static bool all_have_state(const struct moves *m, CUprocessState wanted, struct 
     return true;
 }
 
-enum checkpoint_result moves_back(const struct moves *m, struct err *e)
+static enum checkpoint_result move_back(const struct moves *m, struct err *e)
 {
     bool is_back = advance_all(m, CU_PROCESS_STATE_CHECKPOINTED, m->restore, "Restore", e) &&
                    advance_all(m, CU_PROCESS_STATE_LOCKED, m->unlock, "Unlock", e) &&
@@ -90,7 +92,7 @@ static enum checkpoint_result undo_locks(const struct moves *m)
     return CHECKPOINT_REFUSED;
 }
 
-enum checkpoint_result moves_out(const struct moves *m, struct err *e)
+static enum checkpoint_result move_out(const struct moves *m, struct err *e)
 {
     CUcheckpointLockArgs lock = { .timeoutMs = LOCK_LIMIT_MS };
     CUcheckpointCheckpointArgs defaults = {};
@@ -104,5 +106,37 @@ enum checkpoint_result moves_out(const struct moves *m, struct err *e)
         (void)err_set(e, -ENOTSUP, "the driver refuses it, as for managed or exported memory");
     else if (code != CUDA_ERROR_OUT_OF_MEMORY)
         return CHECKPOINT_FAILED;
-    return moves_back(m, e) == CHECKPOINT_DONE ? CHECKPOINT_REFUSED : CHECKPOINT_FAILED;
+    return move_back(m, e) == CHECKPOINT_DONE ? CHECKPOINT_REFUSED : CHECKPOINT_FAILED;
+}
+
+/* Its parent is suspended or waits for this program, so its exit status is still there. */
+static bool has_crashed(pid_t pid)
+{
+    struct proc_stat stat;
+    if (!proc_stat_of(pid, &stat) || !stat.exiting || !WIFSIGNALED(stat.exit_status))
+        return false;
+    int sig = WTERMSIG(stat.exit_status);
+    return sig == SIGSEGV || sig == SIGBUS || sig == SIGABRT || sig == SIGILL;
+}
+
+/* The driver runs code in each process, so a crash may be its fault. */
+static enum checkpoint_result unless_crashed(const struct moves *m, enum checkpoint_result result,
+                                             struct err *e)
+{
+    for (size_t i = 0; i < m->count; i++)
+        if (has_crashed(m->pids[i])) {
+            (void)err_set(e, -EIO, "process %d crashed during the driver's call", (int)m->pids[i]);
+            return CHECKPOINT_FAILED;
+        }
+    return result;
+}
+
+enum checkpoint_result moves_out(const struct moves *m, struct err *e)
+{
+    return unless_crashed(m, move_out(m, e), e);
+}
+
+enum checkpoint_result moves_back(const struct moves *m, struct err *e)
+{
+    return unless_crashed(m, move_back(m, e), e);
 }

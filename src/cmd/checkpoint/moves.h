@@ -2,7 +2,7 @@
  * moves.h - the driver's calls that move the GPU memory of several processes together.
  *
  * All are locked before the first checkpoint, and restored before the first unlock. A process that
- * has exited is left out.
+ * has exited is left out, but one that has crashed fails the move.
  */
 #ifndef DIVVY_CMD_CHECKPOINT_MOVES_H
 #define DIVVY_CMD_CHECKPOINT_MOVES_H

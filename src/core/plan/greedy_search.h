@@ -5,6 +5,7 @@
  * - the smaller fit (dominant share, then the order of request_fits);
  * - reuse, then create, then destroy, then a MIG mode change;
  * - fewer idle instances destroyed;
+ * - a GPU to which no paused job has to return;
  * - the position that rules out the fewest placements (occupancy_free_placements);
  * - the lower ordinal and position.
  *

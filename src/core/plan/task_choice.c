@@ -8,10 +8,10 @@ bool choice_is_better(const struct choice *a, const struct choice *b)
 {
     if (a->recalls != b->recalls)
         return b->recalls;
-    const uint32_t ka[] = { a->dominant, a->gpu_mib, a->fit,     a->way,  a->destroyed,
-                            a->worth,    a->lost,    a->ordinal, a->start };
-    const uint32_t kb[] = { b->dominant, b->gpu_mib, b->fit,     b->way,  b->destroyed,
-                            b->worth,    b->lost,    b->ordinal, b->start };
+    const uint32_t ka[] = { a->dominant, a->gpu_mib, a->fit,  a->way,     a->destroyed,
+                            a->awaited,  a->worth,   a->lost, a->ordinal, a->start };
+    const uint32_t kb[] = { b->dominant, b->gpu_mib, b->fit,  b->way,     b->destroyed,
+                            b->awaited,  b->worth,   b->lost, b->ordinal, b->start };
     for (size_t i = 0; i < ARRAY_LEN(ka); i++)
         if (ka[i] != kb[i])
             return ka[i] < kb[i];
@@ -209,6 +209,7 @@ bool choice_of_whole_gpu(struct search_gpu *c, const struct request *r, struct c
                             .gpu_mib = least_gpu(r, c),
                             .way = c->mig ? WAY_TURN : WAY_REUSE,
                             .destroyed = (uint32_t)c->piece_count,
+                            .awaited = c->from->paused_count,
                             .worth = (uint32_t)(c->from->outside_bytes >> 20),
                             .ordinal = c->from->gpu.ordinal };
     return true;
@@ -291,6 +292,7 @@ static void offer_share(struct choice *best, struct search_gpu *c, const struct 
                             .gpu_mib = least_gpu(r, c),
                             .way = c->mig ? WAY_TURN : WAY_REUSE,
                             .destroyed = (uint32_t)c->piece_count,
+                            .awaited = c->from->paused_count,
                             .worth = (uint32_t)((c->left_bytes - r->mem_bytes) >> 20),
                             .ordinal = c->from->gpu.ordinal };
     choice_offer(best, &share);

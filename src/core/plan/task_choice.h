@@ -29,6 +29,7 @@ struct choice {
     uint32_t fit;
     enum way way;
     uint32_t destroyed;
+    bool awaited;   /* a paused job can continue only there */
     uint32_t worth; /* MiB that a share leaves free, or that other programs use of a whole GPU */
     uint32_t lost;  /* drop in occupancy_free_placements */
     uint32_t ordinal;

@@ -179,7 +179,7 @@ static void add_wait_for_gpu(struct daemon *d, const struct job *j, struct job_v
     if (v->expected_start_wall_us)
         REASON_ADD(&d->handlers->why, REASON_PAUSE_CONTINUES,
                    .from_wall_us = v->expected_start_wall_us);
-    else if (!job_is_paused_for_other(j))
+    else
         reason_join(&d->handlers->why, REASON_ALSO, &x.reason);
 }
 
@@ -189,6 +189,10 @@ static void show_pause(struct daemon *d, const struct job *j, struct job_view *v
     struct reason *why = &d->handlers->why;
     if (!pauses_reason(j, why))
         return;
+    if (job_is_released(j)) {
+        v->needs_mem_bytes = j->attempt->pause->ram_bytes;
+        v->needs_cpu_milli = 0;
+    }
     if (job_is_released(j) && !j->paused_by_owner)
         add_wait_for_gpu(d, j, v);
     v->why = why;

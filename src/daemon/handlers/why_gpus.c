@@ -217,7 +217,9 @@ static void why_gpu(struct daemon *d, const struct inventory_gpu *c, struct now 
     add_stuck_jobs(d, c, &r);
     for (size_t i = 0; i < c->gpu.slice_count && !c->quarantined; i++)
         add_unhealthy_slice(&r, c, i);
-    if (c->in_the_way[0])
+    if (c->paused_count)
+        add_words(&r, "%s%s", r.count ? "" : "free; ", c->in_the_way);
+    else if (c->in_the_way[0])
         add_words(&r, "%scannot be changed now: %s", r.count ? "" : "free, but ", c->in_the_way);
     if (c->mig_needs_reboot)
         add_words(&r, "its MIG mode stays %s until this machine is rebooted",
@@ -235,7 +237,7 @@ void why_gpus(struct daemon *d, struct now now, struct why_view *v)
     for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
         const struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
         why_gpu(d, c, now, v);
-        stays = stays || (c->mig_mode_blocked && !c->mig_refused);
+        stays = stays || (c->mig_mode_blocked && !c->mig_refused && !c->paused_count);
         drm = drm || (c->in_the_way[0] && c->gpu.mig_obstacle == OBSTACLE_DRM);
     }
     if (drm)

@@ -41,7 +41,8 @@ void off_gpu_adapt_request(const struct job *j, struct sched_job *s)
     const struct pause_record *p = j->attempt->pause;
     s->request = request_for_home(j, &s->request);
     s->resumable = false;
-    s->mem_bytes = MAX_OF(j->needs_mem_bytes, p->ram_bytes + LEAST_RAM_BYTES) - p->ram_bytes;
+    uint64_t least_bytes = j->needs_mem_bytes / (s->mem_bytes ? 1 : 2); /* a default can shrink */
+    s->mem_bytes = MAX_OF(least_bytes, p->ram_bytes + LEAST_RAM_BYTES) - p->ram_bytes;
     s->attained_gpu_us += booked_gpu_us(j);
     s->earlier_run_us += p->run_us - pause_return_us(p->request.gpu_bytes);
     if (job_has_overtime(&s->facts) && s->nominal_us <= s->earlier_run_us)

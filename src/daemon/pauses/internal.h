@@ -23,8 +23,8 @@ enum pause_obstacle room_prepare_leaving(const struct job *j, const struct gpu_r
 bool room_suffices(const struct job *j, const struct gpu_record *m);
 /* The clause that names who is in the way. */
 struct reason_clause room_shortage(const struct job *j);
-/* True if no other holder has what a released job needs. */
-bool room_is_unheld(const struct job *j);
+/* True if no job or lease has what a released job needs: now, or once those that are ending have. */
+bool room_is_unheld(const struct job *j, bool after_ending_jobs);
 
 /* ---- status.c ---- */
 

@@ -5,6 +5,7 @@
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/sched/node/ram_growth.h"
 #include "core/sharing/usage_attribution.h"
+#include "daemon/jobs/stuck.h"
 #include "daemon/pauses/internal.h"
 #include "daemon/users/users.h"
 
@@ -96,16 +97,29 @@ struct reason_clause room_shortage(const struct job *j)
     return c;
 }
 
-bool room_is_unheld(const struct job *j)
+/* Work outside the queue holds nothing here, because room_suffices counts its memory. */
+static bool stays(const struct daemon *d, const struct holder *h, bool unless_ending)
+{
+    const struct job *j = h->kind == HOLDER_JOB ? jobs_find(d, h->job_id) : NULL;
+    if (!j)
+        return h->kind == HOLDER_LEASE;
+    return !unless_ending || j->state != JOB_ENDING || job_is_stuck(j);
+}
+
+bool room_is_unheld(const struct job *j, bool after_ending_jobs)
 {
     const struct inventory_gpu *c = inventory_of(j);
     const struct placement_item *home = off_gpu_home(j);
-    if (!c || c->gpu.health != GPU_OK || c->gpu.mig_now || c->changing)
+    uint64_t held_bytes = 0;
+    if (!c || c->gpu.health != GPU_OK || c->gpu.mig_now || c->changing ||
+        stays(j->daemon, &c->holder, after_ending_jobs))
         return false;
-    if (home->kind == ALLOCATION_GPU || c->holder.kind != HOLDER_NOBODY)
-        return inventory_gpu_free(c);
-    return inventory_share_limits_bytes(c, INT64_MIN) + home->mem_bytes <=
-           sharing_capacity_bytes(&c->gpu);
+    for (size_t i = 0; i < c->share_count; i++)
+        if (stays(j->daemon, &c->shares[i].holder, after_ending_jobs))
+            held_bytes += c->shares[i].mem_bytes;
+    if (home->kind == ALLOCATION_GPU)
+        return !held_bytes;
+    return held_bytes + home->mem_bytes <= sharing_capacity_bytes(&c->gpu);
 }
 
 /* ---- in RAM ---- */
@@ -138,6 +152,16 @@ static uint64_t ram_max_bytes(const struct job *j)
     if (spare < 0 && all > 0)
         spare *= own / all;
     return (uint64_t)MAX_OF(own + spare, 1.0);
+}
+
+static uint64_t copies_under_way_bytes(const struct daemon *d)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        const struct pause_record *p = jobs_active(d, i)->attempt->pause;
+        bytes += p && p->request.out && !p->state.out ? p->request.gpu_bytes : 0;
+    }
+    return bytes;
 }
 
 /* ---- leaving ---- */
@@ -194,6 +218,7 @@ enum pause_obstacle room_prepare_leaving(const struct job *j, const struct gpu_r
     if (check_return(j, m, request->gpu_bytes, e) < 0)
         return PAUSE_REFUSED;
     request->gpu_minor = m->last.minor;
+    request->other_copies_bytes = copies_under_way_bytes(j->daemon);
     request->ram_max_bytes = ram_max_bytes(j);
     return PAUSE_POSSIBLE;
 }

@@ -85,6 +85,8 @@ void status_write_note(const struct job *j, struct jobdir_pause *request)
     auto_free char *words = describe(j, &purpose);
     if (purpose.count) /* may truncate */
         (void)snprintf(request->note, sizeof request->note, "this job is %s", words);
+    else if (request->suspended && wants_off_gpu(j))
+        text_fit(request->note, sizeof request->note, "this job is paused, as requested");
     else if (request->suspended)
         request->note[0] = '\0';
     else if (request->note[0] || request->out)

@@ -113,7 +113,7 @@ static void abandon(struct job *j)
 
 static void end_without_saving(struct job *j)
 {
-    job_log(j, LOG_NOTE, "it ends without time to save, because gpu%u has no room for it",
+    job_log(j, LOG_NOTE, "it ends without time to save, because other work is on gpu%u",
             off_gpu_home(j)->ordinal);
     abandon(j);
 }
@@ -201,9 +201,9 @@ static void review_released(struct job *j)
 {
     if (!returns_without_turn(j))
         status_tell_estimate(j);
-    else if (room_is_unheld(j) && commit_begin_write(j->daemon))
+    else if (room_is_unheld(j, false) && commit_begin_write(j->daemon))
         off_gpu_place(j, 0);
-    else if (j->state == JOB_ENDING)
+    else if (j->state == JOB_ENDING && !room_is_unheld(j, true))
         end_without_saving(j);
 }
 
@@ -222,7 +222,9 @@ static void end_by_fault(struct job *j, struct reason_clause c)
     struct reason why = {};
     c.gpu = off_gpu_home(j)->ordinal;
     reason_add(&why, &c);
-    (void)job_stop(j, &s, &why, NULL); /* it may be ending already */
+    if (job_stop(j, &s, &why, NULL) == 0) /* else it is ending already */
+        job_notify_reason(j, NOTIFICATION_FAULT, j->reason, &why);
+    j->attempt->faulted = true;
     abandon(j);
 }
 
@@ -248,7 +250,10 @@ static void stop_if_expired(struct job *j, struct now now)
     int64_t longest_us = job_default_time(j->daemon, &j->facts).longest_us;
     struct stop s = stop_by_rule(STOP_TIME_LIMIT);
     struct reason why = {};
-    if (longest_us && now.boot_us - record_of(j)->state.left_boot_us >= longest_us)
+    bool has_expired = longest_us && now.boot_us - record_of(j)->state.left_boot_us >= longest_us;
+    if (has_expired && job_is_paused_for_other(j) && !j->paused_by_owner)
+        job_end_pause_for_other(j, true); /* so it may run again */
+    else if (has_expired)
         REASON_ADD(&why, REASON_PAUSE_EXPIRED, .length_us = longest_us);
     else if (j->deadline_wall_us && now.wall_us >= j->deadline_wall_us)
         REASON_ADD(&why, REASON_DEADLINE_LOST, .until_wall_us = j->deadline_wall_us);

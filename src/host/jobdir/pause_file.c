@@ -19,6 +19,7 @@ static const struct json_row request_rows[] = {
     { "pids", JSON_ARRAY_AT(struct jobdir_pause, pids, pid_count) },
     { "gpu_minor", REQUEST(gpu_minor) },
     { "gpu_bytes", REQUEST(gpu_bytes) },
+    { "other_copies_bytes", REQUEST(other_copies_bytes) },
     { "ram_max_bytes", REQUEST(ram_max_bytes) },
     { NULL },
 };

@@ -20,7 +20,8 @@ struct jobdir_pause {
     pid_t pids[PAUSE_PROCESSES_MAX]; /* its processes on the GPU */
     uint32_t pid_count;
     uint32_t gpu_minor;
-    uint64_t gpu_bytes;     /* theirs */
+    uint64_t gpu_bytes;          /* theirs */
+    uint64_t other_copies_bytes; /* that other jobs are moving to RAM at the same time */
     uint64_t ram_max_bytes; /* the most RAM that the job may use with the copy; 0: not counted */
 };
 

@@ -47,7 +47,8 @@ int copy_ram_reserve(struct attempt *a, uint64_t *ret_bytes, struct err *e)
     uint64_t all_bytes = used_bytes(a) + request->gpu_bytes;
     if (request->ram_max_bytes && all_bytes > request->ram_max_bytes)
         return refuse(request->gpu_bytes, "the RAM that other jobs leave", e);
-    if (request->gpu_bytes && !soft_memory_host_has_room(a->spec->driver_root, request->gpu_bytes))
+    uint64_t copies_bytes = request->gpu_bytes + request->other_copies_bytes;
+    if (request->gpu_bytes && !soft_memory_host_has_room(a->spec->driver_root, copies_bytes))
         return refuse(request->gpu_bytes, "the host's free RAM", e);
     *ret_bytes = all_bytes;
     if (!request->gpu_bytes || !a->started.tasks[0].memory_enforced)

@@ -139,7 +139,9 @@ bool pause_tick(struct attempt *a)
     if (p->is_unreported)
         p->is_unreported = jobdir_write_pause_state(a->dir, &p->state, NULL) < 0; /* a full disk */
     bool limit_is_due = p->usual_limit_bytes && !pause_is_out(p) && !copy_ram_release(a);
-    return p->is_unreported || limit_is_due;
+    if (pause_is_out(p)) /* its owner may have continued it, with its clock stopped */
+        tree_signal(&a->tree, SIGSTOP);
+    return p->is_unreported || limit_is_due || pause_is_out(p);
 }
 
 /* ---- saving ---- */

@@ -219,7 +219,7 @@ def test_a_failure_ends_the_job_and_pausing_on_that_gpu(box, call):
     divvy = pausing.start(box)
     lost = Job(box, "lost").ready()
     box.machine.sim("fault", "gpu0", f"checkpoint-fails:{call}")
-    divvy.run("pause", lost.id)
+    divvy.run("pause", lost.id, check=False)
     divvy.run("resume", lost.id, check=False)
     ended = divvy.wait(lost.id)
     assert ended["state"] == "failed"

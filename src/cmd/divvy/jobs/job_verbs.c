@@ -390,8 +390,10 @@ int subcommand_job_verb(struct session *s, int argc, char **argv)
     act(&call);
     if (call.status == STATUS_OK)
         confirm(&call);
-    if (is_verb(&call, "pause") && !s->cluster && call.done.count)
-        pause_progress_follow(call.client, &call.done);
+    bool has_paused = is_verb(&call, "pause") && !s->cluster && call.done.count;
+    struct err e = ERR_INIT;
+    if (has_paused && pause_progress_follow(call.client, &call.done, &e) < 0)
+        fail(&call, &e);
     if (s->json)
         print_json(&call.done);
     return call.status;

@@ -1,5 +1,7 @@
 #include "cmd/divvy/jobs/pause_progress.h"
 
+#include <errno.h>
+#include <inttypes.h>
 #include <unistd.h>
 
 #include "base/location/id_prefix.h"
@@ -14,6 +16,7 @@
 struct progress {
     size_t leaving, left;
     json_t *staying; /* the cause -> the jobs' labels */
+    json_t *moved;   /* borrowed: the set of the IDs of all that were seen leaving */
 };
 
 static void progress_done(struct progress *p)
@@ -39,6 +42,9 @@ static void add_job(struct progress *p, const struct job_view *v)
         return;
     for (const struct reason_clause *c = why.clauses; c < why.clauses + why.count; c++) {
         bool moves = c->code == REASON_PAUSE_MEMORY;
+        auto_free char *id = text_fmt("%" PRIu64, v->id);
+        if (moves)
+            json_put_u64(p->moved, id, v->id);
         p->leaving += moves && text_same(c->name, "out");
         p->left += moves && text_same(c->name, "in_ram");
         if (c->code == REASON_PAUSE_STAYS)
@@ -51,7 +57,7 @@ static void look(struct client *c, const struct job_ids *paused, struct progress
     struct err e = ERR_INIT;
     AUTO(job_walk) struct job_walk walk = { c, { .states = 1u << JOB_RUNNING }, &e };
     progress_done(ret);
-    *ret = (struct progress){ .staying = json_object() };
+    *ret = (struct progress){ .staying = json_object(), .moved = ret->moved };
     for (const struct job_view *v; (v = job_walk_next(&walk));)
         if (job_ids_include(paused, v))
             add_job(ret, v);
@@ -69,9 +75,32 @@ static void print_staying(const char *cause, const json_t *labels)
     subcommand_note("%s: %s", t.buf, cause);
 }
 
-void pause_progress_follow(struct client *c, const struct job_ids *paused)
+static int check_unharmed(struct client *c, uint64_t id, struct err *e)
 {
-    AUTO(progress) struct progress p = {};
+    AUTO(job_view) struct job_view v = {};
+    struct reason why;
+    if (client_job(c, id, &v, NULL) < 0 ||
+        reason_from_json(json_object_get(v.json, "reason_facts"), &why, NULL) < 0)
+        return 0;
+    for (size_t i = 0; i < why.count; i++)
+        if (why.clauses[i].code == REASON_PAUSE_FAILED)
+            return err_set(e, -EIO, "job %s was stopped: %s", job_label(&v.facts).text, v.reason);
+    return 0;
+}
+
+static int check_all_unharmed(struct client *c, json_t *ids, struct err *e)
+{
+    const char *key;
+    json_t *id;
+    json_object_foreach(ids, key, id) if (check_unharmed(c, (uint64_t)json_integer_value(id), e) <
+                                          0) return e->code;
+    return 0;
+}
+
+int pause_progress_follow(struct client *c, const struct job_ids *paused, struct err *e)
+{
+    auto_json json_t *moved = json_object();
+    AUTO(progress) struct progress p = { .moved = moved };
     const char *cause;
     json_t *labels;
     look(c, paused, &p);
@@ -83,4 +112,5 @@ void pause_progress_follow(struct client *c, const struct job_ids *paused)
     if (p.left)
         subcommand_note("other jobs can now use %s, so divvy resume may have to wait",
                         p.left > 1 ? "their GPUs" : "its GPU");
+    return p.left < json_object_size(moved) ? check_all_unharmed(c, moved, e) : 0;
 }

@@ -4,7 +4,7 @@
 
 #include "client/command/job_ids.h"
 
-/* Prints a note about those that stay, and about the others. A failure only ends the wait. */
-void pause_progress_follow(struct client *c, const struct job_ids *paused);
+/* Prints a note about those that stay, and about the others. -EIO: the driver has lost one. */
+int pause_progress_follow(struct client *c, const struct job_ids *paused, struct err *e);
 
 #endif
