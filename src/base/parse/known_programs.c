@@ -110,3 +110,22 @@ char *const *program_unwrap(char *const *words)
     }
     return NULL;
 }
+
+/* Returns the interpreter's short options that take no value, which may precede the script. */
+static const char *simple_letters(const char *interpreter)
+{
+    if (text_starts(interpreter, "python") &&
+        !strpbrk(interpreter, "-_")) /* not python3-coverage */
+        return "bBdEiIOPqsSuvx";
+    return program_is_posix_shell(interpreter) ? "aefhklnuvx" : NULL;
+}
+
+size_t program_script_index(char *const *argv)
+{
+    const char *letters = simple_letters(file_base_name(argv[0]));
+    size_t i = 1;
+    while (letters && argv[i] && argv[i][0] == '-' && argv[i][1] &&
+           !argv[i][1 + strspn(argv[i] + 1, letters)])
+        i++;
+    return letters && argv[i] && argv[i][0] && !strchr("-+", argv[i][0]) ? i : 0;
+}

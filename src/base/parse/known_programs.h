@@ -42,5 +42,7 @@ const char *program_installed_name(const char *word);
  * or NULL if there is none. In `uv run -`, the wrapper is the program.
  */
 char *const *program_unwrap(char *const *words);
+/* The index of the script that Python or a POSIX shell is given in `argv`, or 0 if it is uncertain. */
+size_t program_script_index(char *const *argv);
 
 #endif

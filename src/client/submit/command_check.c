@@ -372,26 +372,6 @@ int command_check(const struct command_check_input *c, struct err *e)
 
 /* ---- the script of an interpreter ---- */
 
-/* Returns the interpreter's short options that take no value, which may precede the script. */
-static const char *simple_letters(const char *interpreter)
-{
-    if (text_starts(interpreter, "python") &&
-        !strpbrk(interpreter, "-_")) /* not python3-coverage */
-        return "bBdEiIOPqsSuvx";
-    return program_is_posix_shell(interpreter) ? "aefhklnuvx" : NULL;
-}
-
-/* Returns the index of the script in argv, or 0 if unknown. */
-static size_t script_at(char *const *argv)
-{
-    const char *letters = simple_letters(file_base_name(argv[0]));
-    size_t i = 1;
-    while (letters && argv[i] && argv[i][0] == '-' && argv[i][1] &&
-           !argv[i][1 + strspn(argv[i] + 1, letters)])
-        i++;
-    return letters && argv[i] && argv[i][0] && !strchr("-+", argv[i][0]) ? i : 0;
-}
-
 /* True for a container, and for an option such as the one in "conda run --cwd DIR". */
 static bool changes_meaning_of_paths(const char *word)
 {
@@ -431,7 +411,7 @@ static bool readable_in_path(const struct command_check_input *c, const char *na
 
 int command_check_script_arg(const struct command_check_input *c, struct err *e)
 {
-    size_t sure = script_at(c->argv);
+    size_t sure = program_script_index(c->argv);
     size_t at = sure ? sure : likely_script_at(c->argv);
     const char *name = c->argv[at];
     auto_free char *path = resolve_path(c->cwd, name);
