@@ -208,17 +208,17 @@ int frozen_job_start(struct attempt *a, struct err *e)
     forget();
     if (answer->result != -EAGAIN && s->job.service[0])
         return err_set(e, -EBADMSG,
-                       "the service's frozen copy is damaged or missing: %.110s; apply the service "
+                       "the service's frozen copy is damaged or missing: %.150s; apply the service "
                        "again to make a new one",
                        answer->error);
     if (answer->result != -EAGAIN && s->job.has_run)
         return err_set(e, -EBADMSG,
-                       "its frozen copy is damaged or missing: %.150s; restore it, or resubmit "
-                       "the job with --again and --freeze",
+                       "its frozen copy is damaged or missing: %.144s; restore it, or cancel the "
+                       "job and resubmit it with --again and --freeze",
                        answer->error);
     if (answer->result != -EAGAIN)
         return err_set(e, -EBADMSG,
-                       "the job's frozen copy is damaged or missing: %.110s; resubmit the job with "
+                       "the job's frozen copy is damaged or missing: %.150s; resubmit the job with "
                        "--again and --freeze",
                        answer->error);
     a->later = s->may_wait;

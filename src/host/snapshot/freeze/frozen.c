@@ -136,8 +136,10 @@ int frozen_snapshot_read(const char *dir, struct frozen_snapshot *ret, struct er
     ret->dir = text_dup(dir);
     ret->project = frozen_project_of(dir);
     auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 && errno == ENOENT)
+        return err_set(e, -ENOENT, "there is no %s", dir);
     if (fd < 0)
-        return err_sys(e, "cannot open it");
+        return err_sys(e, "cannot open %s", dir);
     (void)file_read(fd, COMMIT, COMMIT_BYTES_MAX, &ret->commit, NULL, NULL); /* optional */
     int r = manifest_read(fd, MANIFEST_NAME, &ret->copies, e);
     if (r == 0)
