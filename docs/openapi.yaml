@@ -2978,6 +2978,7 @@ components:
         share_load_percent: {type: integer, description: "The utilization that the job now causes on the shared GPU. Absent if it is not known"}
         share_load_joint: {type: boolean, description: "That utilization is of all the user's MPS clients on the GPU together. Absent if not"}
         share_borrowed_bytes: {type: integer, description: "The part of that usage which is borrowed. Present only while a share may borrow"}
+        no_requeue: {type: boolean, description: "Present only if true, and not in lists of the queue"}
         recall_signal: {type: string, description: "As submitted. Present only if the job has one, and not in lists of the queue"}
         share_ceiling_bytes: {type: integer, description: "The total that the share may use at present, at most `gpu_mem_max_bytes`. Present only while a share may borrow"}
         output: {type: string, nullable: true, description: Visible only to the owner and operators}

@@ -84,5 +84,9 @@ int start_check_tasks(struct attempt *a, struct err *e)
         return 0;
     for (unsigned i = 0; r == 0 && i < a->running; i++)
         r = task_confirm(&a->tasks[i].process, a->spec->may_wait, a->dir, until_us, e);
+    if (r == 0 && a->running && a->tasks[0].process.lacks_script)
+        attempt_put_note(a, (struct job_note){ .text = "its script was missing when it started",
+                                               .topic = JOBDIR_TOPIC_NO_SCRIPT,
+                                               .kind = JOB_NOTE_DETAIL });
     return record_result(a, r);
 }

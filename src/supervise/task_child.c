@@ -16,7 +16,9 @@
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/net/unix_socket.h"
+#include "base/parse/known_programs.h"
 #include "base/strv.h"
+#include "host/snapshot/freeze/frozen.h"
 #include "supervise/child/streams.h"
 #include "supervise/container/podman_apptainer.h"
 #include "supervise/container/python_path.h"
@@ -269,20 +271,42 @@ static _Noreturn void run_program(const struct child *c)
     fail_before_exec(c, code == ENOENT ? 127 : 126, e.text);
 }
 
-/* Returns 0 if `name` can be run, as far as execvp's search shows. */
-static int check_program(const char *name, char *const *env, struct err *e)
+static bool is_in_path(const char *name, const char *path, int mode)
 {
-    const char *path = strchr(name, '/') ? NULL : environment_find(env, "PATH");
     auto_free char *directories = text_dup(path);
     for (char *rest = directories, *directory; (directory = strsep(&rest, ":"));) {
         auto_free char *file = file_under(directory[0] ? directory : ".", name);
-        if (access(file, X_OK) == 0)
-            return 0;
+        if (access(file, mode) == 0)
+            return true;
     }
-    if (path)
-        return err_set(e, -ENOENT, "cannot run %.150s: it is not in the job's PATH", name);
-    return !strchr(name, '/') || access(name, X_OK) == 0 ? 0
-                                                         : err_sys(e, "cannot run %.150s", name);
+    return false;
+}
+
+/* Returns 0 if `name` can be run, as far as execvp's search shows. */
+static int check_program(const char *name, char *const *env, struct err *e)
+{
+    if (strchr(name, '/'))
+        return access(name, X_OK) == 0 ? 0 : err_sys(e, "cannot run %.150s", name);
+    const char *path = environment_find(env, "PATH");
+    if (!path || is_in_path(name, path, X_OK))
+        return 0;
+    return err_set(e, -ENOENT, "cannot run %.150s: it is not in the job's PATH", name);
+}
+
+/* Returns the train.py of `python3 train.py` if it does not exist, and otherwise NULL. */
+static const char *missing_script(const struct child *c)
+{
+    const struct job_spec *job = &c->spec->job;
+    size_t at = c->runtime_argv || c->script >= 0 ? 0 : program_script_index(job->argv);
+    const char *name = job->argv[at];
+    if (!at || access(name, F_OK) == 0 || errno != ENOENT)
+        return NULL;
+    bool searches_path = program_is_posix_shell(job->argv[0]) && !strchr(name, '/');
+    if (searches_path && is_in_path(name, environment_find(c->env, "PATH"), R_OK))
+        return NULL;
+    auto_free char *path = name[0] == '/' ? text_dup(name) : file_under(job->cwd, name);
+    auto_free char *copy = frozen_copy_of(job->freeze, path);
+    return copy ? NULL : name;
 }
 
 /* Finds what would fail at the exec, which is too late for the job to wait. */
@@ -318,9 +342,14 @@ void child_run(struct child *c)
     int r = prepare(c, &e);
     if (r == 0 && may_be_repaired)
         r = check_command(c, &e);
+    const char *missing = r == 0 && c->is_task && c->reports_ready ? missing_script(c) : NULL;
+    if (missing && may_be_repaired && !c->spec->lacked_script) /* otherwise it was never there */
+        r = err_set(&e, -ENOENT, "its script %.150s is missing", missing);
     if (r < 0)
         report_failure(c, 126, e.text);
-    byte = r == -EAGAIN || (r < 0 && may_be_repaired) ? CHILD_LATER : CHILD_READY;
+    byte = missing ? CHILD_NO_SCRIPT : CHILD_READY;
+    if (r == -EAGAIN || (r < 0 && may_be_repaired))
+        byte = CHILD_LATER;
     if (c->reports_ready)
         (void)send(c->go, &byte, 1, MSG_NOSIGNAL); /* likewise */
     if (r < 0)

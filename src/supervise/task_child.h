@@ -7,9 +7,10 @@
 #include "supervise/child/user.h"
 #include "supervise/pam/session.h"
 
-#define CHILD_STARTED 'b' /* the child's first message on `go` */
-#define CHILD_READY 'r'   /* its second, with `reports_ready`: its setup is over */
-#define CHILD_LATER 'l'   /* or else: the host keeps it from starting, and its report says how */
+#define CHILD_STARTED 'b'   /* the child's first message on `go` */
+#define CHILD_READY 'r'     /* its second, with `reports_ready`: its setup is over */
+#define CHILD_LATER 'l'     /* or else: the host keeps it from starting, and its report says how */
+#define CHILD_NO_SCRIPT 'n' /* or else: it is ready, but its interpreter's script is missing */
 #define CHILD_GO 'g'
 #define CHILD_GO_TERMINAL 't'
 #define CHILD_PROCS_MAX 16

@@ -44,10 +44,11 @@ struct task_setup {
 };
 
 struct task_process {
-    pid_t pid;      /* 0: none */
-    int go;         /* release socket; -1 once released */
-    int error_pipe; /* error pipe for failures before exec */
-    bool in_setup;  /* it is still to report the end of its setup */
+    pid_t pid;         /* 0: none */
+    int go;            /* release socket; -1 once released */
+    int error_pipe;    /* error pipe for failures before exec */
+    bool in_setup;     /* it is still to report the end of its setup */
+    bool lacks_script; /* it has reported CHILD_NO_SCRIPT */
 };
 
 #define TASK_PROCESS_INIT { .go = -1, .error_pipe = -1 }

@@ -16,8 +16,8 @@ static int unknown_state(const char *word, struct err *e)
         names[i] = job_state_name((enum job_state)i);
     if (strcasecmp(word, "held") == 0 || strcasecmp(word, "paused") == 0)
         return err_set(e, -EINVAL,
-                       "--state counts held jobs as waiting, and paused jobs as running; to select "
-                       "only those, give their IDs");
+                       "--state counts a held or paused job as running if it has started, and "
+                       "otherwise as waiting; to select only those, give their IDs");
     const char *near = suggest_name(word, names, JOB_STATES + 1);
     if (near)
         return err_set(e, -EINVAL, "'%.32s' is not a state; did you mean %s?", word, near);

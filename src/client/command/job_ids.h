@@ -15,9 +15,8 @@ struct job_id_arg {
     char *indices; /* task indices, as in core/job/job_array.h; NULL: the job or the whole array */
     uint64_t batch_id; /* it stands for this whole batch file, which has job `id`; 0: no */
     bool by_index;     /* set by job_ids_resolve: the argument named a task, as in 41_0 */
-    bool was_found;    /* by a range or a filter, which also set the next two */
+    bool was_found;    /* by a range or a filter, which also set the next */
     bool is_pending;   /* when it was listed */
-    bool has_run;      /* likewise: it has had an earlier run */
 };
 
 struct job_ids {

@@ -97,14 +97,12 @@ static struct job_id_arg *add_found(struct job_ids *l, const struct job_view *v)
     struct job_id_arg *item = job_ids_add(l, submission_id(v));
     item->was_found = true;
     item->is_pending = v->state == JOB_PENDING;
-    item->has_run = v->has_run;
     return item;
 }
 
 static bool can_join(const struct job_id_arg *a, const struct job_id_arg *b)
 {
-    bool is_alike = a->is_pending == b->is_pending && a->has_run == b->has_run;
-    if (a->id != b->id || !a->indices || !is_alike)
+    if (a->id != b->id || !a->indices || a->is_pending != b->is_pending)
         return false;
     return strlen(a->indices) + 1 + strlen(b->indices) < JOB_ARRAY_TEXT_MAX;
 }

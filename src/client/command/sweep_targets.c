@@ -8,6 +8,7 @@
 #include "client/rpc/outage.h"
 #include "client/rpc/single_request.h"
 #include "core/job/job_array.h"
+#include "core/job/state_words.h"
 
 #define IDS_EXAMINED_MAX 100 /* A longer list comes from a script, and each ID takes a request. */
 #define COPIES_SOUGHT 100    /* among this many of the owner's later jobs */
@@ -175,6 +176,9 @@ static int add_sweep(struct client *c, uint64_t id, enum sweep_part part, struct
         return 0;
     if (sweep.of_batch)
         return err_set(e, -EALREADY, "no job of sweep %" PRIu64 " is %s", sweep.id, words[part]);
+    if (part == SWEEP_PENDING && !v.array_id && job_is_between_runs(&v.facts))
+        return err_set(e, -EBUSY, "job %" PRIu64 " has started; to reach it, leave out --sweep",
+                       v.id);
     job_ids_add(ret, v.array_id ? v.array_id : v.id); /* divvyd says why there is nothing to do. */
     return 0;
 }

@@ -19,6 +19,7 @@
 #include "client/submit/change_params.h"
 #include "core/job/job_array.h"
 #include "core/job/job_json.h"
+#include "core/job/state_words.h"
 #include "core/proto/job_change.h"
 #include "slurm/client/update_command.h"
 
@@ -340,6 +341,11 @@ static bool is_waiting(const struct job_view *v)
     return v->state == JOB_PENDING && job_awaits_first_run(&v->facts);
 }
 
+static bool is_waiting_or_running(const struct job_view *v)
+{
+    return !job_is_between_runs(&v->facts);
+}
+
 static bool applies_to_running(const struct change_call *call)
 {
     const struct job_option_value *values = call->options.values;
@@ -367,19 +373,38 @@ static void name_pending_arrays(struct job_ids *l)
     uint64_t previous = 0;
     for (size_t i = 0; i < found.count; i++) {
         const struct job_id_arg *item = &found.items[i];
-        if (!item->is_pending || item->has_run || !item->indices)
+        if (!item->is_pending || !item->indices)
             job_ids_add_copy(l, item);
         else if (item->id != previous)
             previous = job_ids_add(l, item->id)->id;
     }
 }
 
+/* Returns an exit status. After a refusal, no job is left to change. */
+static int refuse_waiting_task(const struct session *s, struct client *c, struct job_ids *jobs)
+{
+    for (size_t i = 0; i < jobs->count; i++) {
+        AUTO(job_view) struct job_view v = {};
+        const struct job_id_arg *id = &jobs->items[i];
+        if (!id->by_index || client_job(c, id->id, &v, NULL) < 0 || !is_waiting(&v))
+            continue; /* change_one reports a failure */
+        job_ids_done(jobs);
+        return subcommand_usage_error(
+            s,
+            "the tasks of an array are changed together: divvy change %s%" PRIu64
+            " changes all that wait",
+            id_prefix(""), v.array_id);
+    }
+    return STATUS_OK;
+}
+
 /* Returns an exit status. */
 static int find_jobs(const struct session *s, struct client *c, struct change_call *call)
 {
     struct job_ids *jobs = &call->chosen.jobs;
-    const struct job_scope scope = { applies_to_running(call) ? NULL : is_waiting };
-    jobs->takes_batches = !differs_by_job(call) && (jobs->sweep || scope.suits);
+    bool takes_running = applies_to_running(call);
+    const struct job_scope scope = { takes_running ? is_waiting_or_running : is_waiting };
+    jobs->takes_batches = !differs_by_job(call) && (jobs->sweep || !takes_running);
     int status = job_selection_find(s, c, &scope, &call->chosen);
     if (status != STATUS_OK)
         return status;
@@ -388,8 +413,11 @@ static int find_jobs(const struct session *s, struct client *c, struct change_ca
     name_pending_arrays(jobs);
     for (size_t i = 0; i < jobs->count; i++)
         job_ids_add_copy(&call->typed, &jobs->items[i]);
-    if (!jobs->sweep)
-        return job_ids_resolve(s, c, false, jobs);
+    if (!jobs->sweep) {
+        status = job_ids_resolve(s, c, false, jobs);
+        int refusal = call->has_options ? refuse_waiting_task(s, c, jobs) : STATUS_OK;
+        return status == STATUS_OK ? refusal : status;
+    }
     if (call->command && names_batch_file(c, jobs)) {
         job_ids_done(jobs);
         return subcommand_usage_error(s, CORRECTION_NOT_FOR_BATCH);
@@ -431,16 +459,9 @@ static int change_one(const struct session *s, struct client *c, struct change_c
     bool needless = change_adds_needless_time(&call->options, &v);
     struct job_label label = job_label(&v.facts);
     struct request old = v.request;
-    uint64_t pending_array = id->by_index && is_waiting(&v) ? v.array_id : 0;
     job_view_done(&v);
     if (r < 0)
         return subcommand_fail(s, &e);
-    if (pending_array)
-        return subcommand_usage_error(
-            s,
-            "the tasks of an array are changed together: divvy change %s%" PRIu64
-            " changes all that wait",
-            id_prefix(""), pending_array);
     struct job_options options = call->options; /* borrows */
     if (needless)
         options.values[OPT_TIME].value = NULL;
@@ -510,9 +531,9 @@ static void report(const struct session *s, struct client *c, const struct chang
         names_each = names_each && !call->typed.items[i].batch_id;
     if (!has_filter)
         sweep_note_omitted_reruns(c, &call->chosen.jobs);
-    if (status == STATUS_OK)
-        job_ids_confirm(s, call->next ? "moved" : "changed",
-                        names_each ? &call->typed : &call->changed,
+    const struct job_ids *done = names_each && status == STATUS_OK ? &call->typed : &call->changed;
+    if (status == STATUS_OK || done->count)
+        job_ids_confirm(s, call->next ? "moved" : "changed", done,
                         call->next ? passed_jobs(s, c) : "");
     if (s->json)
         (void)subcommand_print_json(answer); /* the exit status reports the jobs' failures */

@@ -175,6 +175,13 @@ static int add_named(struct client *c, uint64_t id, const char *indices, bool fo
     return 0;
 }
 
+char *jobs_id_end(const char *p)
+{
+    for (bool inside = false; *p && (inside || *p != ','); p++)
+        inside = *p == '[' || (inside && *p != ']');
+    return (char *)p;
+}
+
 int jobs_add_by_id(struct client *c, const char *words, bool fold, struct job_query *ret,
                    struct err *e)
 {
@@ -182,9 +189,7 @@ int jobs_add_by_id(struct client *c, const char *words, bool fold, struct job_qu
     for (const char *p = words; *p;) {
         auto_free char *indices = NULL;
         uint64_t id = 0;
-        size_t len = 0;
-        for (bool inside = false; p[len] && (inside || p[len] != ','); len++)
-            inside = p[len] == '[' || (inside && p[len] != ']');
+        size_t len = (size_t)(jobs_id_end(p) - p);
         if (len) {
             int r = jobs_parse_id(p, len, &id, &indices, e);
             if (r == 0)

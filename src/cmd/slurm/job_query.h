@@ -54,6 +54,9 @@ void jobs_merge_pending_tasks(struct job_query *l);
 void jobs_keep(struct job_query *l, bool (*keep)(const struct job_view *v, const void *arg),
                const void *arg);
 
+/* Returns the end of the job ID at `p`, in a list such as "41,42_[1,3]". */
+char *jobs_id_end(const char *p);
+
 /* Splits "41", "41_7", "41_[3-9]" or "41_*" into job ID and indices (NULL: all). -EINVAL. */
 int jobs_parse_id(const char *word, size_t len, uint64_t *ret_id, char **ret_indices,
                   struct err *e);

@@ -8,6 +8,8 @@
 
 #include "cmd/slurm/command.h"
 #include "cmd/slurm/job_query.h"
+#include "core/job/job_array.h"
+#include "core/job/state_words.h"
 #include "slurm/format/job_values.h"
 
 enum { ME = 0x100, HELP };
@@ -237,9 +239,7 @@ static int cancel_named(struct client *client, struct call *c, char **words)
             struct err e = ERR_INIT;
             auto_free char *indices = NULL;
             uint64_t id = 0;
-            bool inside = false;
-            for (end = p; *end && (inside || *end != ','); end++)
-                inside = *end == '[' || (inside && *end != ']');
+            end = jobs_id_end(p);
             if (jobs_parse_id(p, (size_t)(end - p), &id, &indices, &e) < 0)
                 return command_fail("%s", e.text);
             auto_free char *word = text_fmt("%.*s", (int)(end - p), p);
@@ -251,11 +251,19 @@ static int cancel_named(struct client *client, struct call *c, char **words)
     return status;
 }
 
+/* RUNNING selects a job between two runs too, as in `divvy cancel`. */
+static bool has_state(const struct call *c, const struct job_view *v)
+{
+    uint32_t bits = slurm_state_bit(v, v->state);
+    if (job_is_between_runs(&v->facts))
+        bits |= slurm_state_bit(v, JOB_RUNNING);
+    return !c->states || c->states & bits;
+}
+
 static bool is_chosen(const struct job_view *v, const void *arg)
 {
     const struct call *c = arg;
-    return (!c->states || c->states & slurm_state_bit(v, v->state)) &&
-           (!c->me || v->uid == getuid()) && (!c->here || v->start_wall_us) &&
+    return has_state(c, v) && (!c->me || v->uid == getuid()) && (!c->here || v->start_wall_us) &&
            jobs_match_user(c->user, v) && jobs_list_has(c->account, v->account) &&
            jobs_list_has(c->name, v->name) && jobs_match_qos(c->qos, v);
 }
@@ -274,6 +282,56 @@ static int find(struct client *client, const struct call *c, char **words, struc
     return r == -ENOENT ? 0 : r;
 }
 
+/* The ID of an array names none of its tasks. A list such as "41,42_7" names its members. */
+static bool is_named(char **words, const struct job_view *v)
+{
+    for (; *words; words++)
+        for (const char *p = *words, *end; *p; p = end + (*end == ',')) {
+            auto_free char *indices = NULL;
+            AUTO(job_array) struct job_array tasks = {};
+            uint64_t id = 0;
+            end = jobs_id_end(p);
+            if (jobs_parse_id(p, (size_t)(end - p), &id, &indices, NULL) < 0)
+                return false;
+            if (!indices && id == v->id && id != v->array_id)
+                return true;
+            bool names_tasks =
+                indices && id == v->array_id && job_array_parse(indices, &tasks, NULL) == 0;
+            if (names_tasks && job_array_position(&tasks, v->array_index) >= 0)
+                return true;
+        }
+    return false;
+}
+
+static int cancel_view(struct client *client, struct call *c, const struct job_view *v)
+{
+    if (!v->array_id || v->indices)
+        return cancel(client, c, v->array_id ? v->array_id : v->id, v->indices, NULL);
+    auto_free char *index = text_fmt("%u", v->array_index);
+    return cancel(client, c, v->array_id, index, NULL);
+}
+
+/* PENDING reaches a job between two runs only if an ID names it, and divvyd must know that. */
+static int cancel_between_runs(struct client *client, struct call *c, const struct job_query *jobs,
+                               char **words)
+{
+    int status = flush_cancels(client, c);
+    size_t left = 0;
+    c->chosen = false;
+    for (size_t i = 0; i < jobs->count; i++) {
+        const struct job_view *v = &jobs->list[i];
+        if (job_is_between_runs(&v->facts) && is_named(words, v))
+            status |= cancel_view(client, c, v);
+        else
+            left += job_is_between_runs(&v->facts);
+    }
+    if (left && !c->quiet)
+        command_note("-t PENDING leaves out jobs that have run and will run again (%zu); name "
+                     "them, or use -t RUNNING",
+                     left);
+    return status;
+}
+
 /* Cancels pending jobs first, so that they do not start on the GPUs of the others. */
 static int cancel_chosen(struct client *client, struct call *c, char **words)
 {
@@ -286,15 +344,17 @@ static int cancel_chosen(struct client *client, struct call *c, char **words)
     for (int waiting = 1; waiting >= 0; waiting--)
         for (size_t i = 0; i < jobs.count; i++) {
             const struct job_view *v = &jobs.list[i];
-            bool meant = is_cancel(c, NULL) ? !job_state_ended(v->state) : v->state == JOB_RUNNING;
+            bool takes_signal =
+                v->state == JOB_RUNNING || (v->paused && c->signal.signal == SIGCONT);
+            bool meant = is_cancel(c, NULL) ? !job_state_ended(v->state) : takes_signal;
             bool spared = job_is_replica(&v->facts) && !*words; /* as in `divvy cancel` */
+            spared |= selects_only_pending(c) && job_is_between_runs(&v->facts);
             if ((v->state == JOB_PENDING) != waiting || !meant || spared)
                 continue;
-            auto_free char *index = v->indices    ? text_dup(v->indices)
-                                    : v->array_id ? text_fmt("%u", v->array_index)
-                                                  : NULL;
-            status |= cancel(client, c, v->array_id ? v->array_id : v->id, index, NULL);
+            status |= cancel_view(client, c, v);
         }
+    if (is_cancel(c, NULL) && selects_only_pending(c))
+        status |= cancel_between_runs(client, c, &jobs, words);
     return status;
 }
 

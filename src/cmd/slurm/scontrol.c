@@ -173,14 +173,6 @@ static int show(const struct call *c, char **words)
 
 /* ---- job actions ---- */
 
-/* Returns the end of the job ID at `p`, in a list such as "41,42_[1,3]". */
-static char *id_end(char *p)
-{
-    for (bool inside = false; *p && (inside || *p != ','); p++)
-        inside = *p == '[' || (inside && *p != ']');
-    return p;
-}
-
 static int act(const struct call *c, enum job_action what, char **words)
 {
     int status = EXIT_SUCCESS;
@@ -194,7 +186,7 @@ static int act(const struct call *c, enum job_action what, char **words)
             auto_free char *note = NULL;
             uint64_t id = 0;
             p += strncasecmp(p, "JobId=", strlen("JobId=")) == 0 ? strlen("JobId=") : 0;
-            end = id_end(p);
+            end = jobs_id_end(p);
             int r = jobs_parse_id(p, (size_t)(end - p), &id, &indices, &e);
             if (r == 0)
                 r = client_job_action(client, id, what, indices, &note, &e);
@@ -214,7 +206,7 @@ static int parse_ids(char **words, struct job_ids *ret, struct err *e)
 {
     for (; *words; words++)
         for (char *p = *words, *end; *p; p = end + (*end == ',')) {
-            end = id_end(p);
+            end = jobs_id_end(p);
             job_ids_add(ret, 0);
             struct job_id_arg *id = &ret->items[ret->count - 1];
             int r = jobs_parse_id(p, (size_t)(end - p), &id->id, &id->indices, e);

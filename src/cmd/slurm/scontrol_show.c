@@ -151,11 +151,11 @@ void scontrol_add_job(struct text *t, const struct slurm_job *j, bool one_line, 
     text_addf(&r,
               "\n   UserId=%s(%u) GroupId=%s(%u) MCS_label=N/A"
               "\n   Priority=%d Nice=%u Account=%s QOS=%s\n   JobState=%s Reason=%s Dependency=%s"
-              "\n   Requeue=1 Restarts=%u BatchFlag=%d Reboot=0 ExitCode=",
+              "\n   Requeue=%d Restarts=%u BatchFlag=%d Reboot=0 ExitCode=",
               user, (unsigned)v->uid, j->group(v->gid), (unsigned)v->gid, v->hold ? 0 : 1, v->nice,
               v->account ? v->account : "(null)", v->qos && v->qos[0] ? v->qos : "normal",
               slurm_state(v, v->state), slurm_reason(v), v->dependency ? v->dependency : "(null)",
-              v->attempt > 1 ? v->attempt - 1 : 0, !v->attached);
+              !v->no_requeue && !v->attached, slurm_restarts(v), !v->attached);
     slurm_add_exit(&r, &v->exit);
     add_times(&r, j);
     add_needs(&r, j, details);

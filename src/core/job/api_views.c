@@ -253,6 +253,7 @@ static const struct json_row view_rows[] = {
       VIEW_IF(share_ceiling_bytes) },
     { "share_ceiling_bytes", VIEW(share_ceiling_bytes), JSON_OMITTED },
     { "recall_signal", VIEW(recall_signal), JSON_OMITTED, LONG_TEXT, VIEW_IF(recall_signal) },
+    { "no_requeue", VIEW(no_requeue), JSON_OMITTED },
     { NULL },
 };
 

@@ -83,6 +83,7 @@ struct job_view {
     const char *arguments;     /* in lists, of a job of a batch file; private, and may be NULL */
     const char *dependency;    /* as submitted, or NULL */
     const char *recall_signal; /* likewise */
+    bool no_requeue;           /* likewise */
     json_t *notes;             /* see output/job_notes.h; private; may be NULL */
     json_t *json;              /* owns the strings of a parsed view; otherwise NULL */
     char *local_text;          /* `reason` as formatted by the client; owned; may be NULL */

@@ -25,6 +25,8 @@ enum job_word {
 };
 
 enum job_word job_word_of(const struct job_attrs *f, bool is_paused);
+/* It has run, and is in the queue for its next run. */
+bool job_is_between_runs(const struct job_attrs *f);
 /* For a job of which only the state is known. */
 enum job_word job_word_of_state(enum job_state state);
 const char *job_word_name(enum job_word word);

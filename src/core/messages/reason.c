@@ -356,7 +356,7 @@ void format_reason(struct text *t, const struct reason *r, struct now now)
 
 void format_wait_predicate(struct text *t, const char *reason)
 {
-    if (text_starts(reason, "waiting "))
+    if (text_starts(reason, "waiting ") || text_starts(reason, "paused until "))
         text_addf(t, "is %s", reason);
     else
         text_addf(t, "is waiting%s%s", reason[0] ? ": " : "", reason);

@@ -42,12 +42,12 @@ static int end_granted_limit(struct job *j, struct err *e)
     return store_set_attrs(j->daemon->store, &j->facts, j->notify_flags, j->why, e);
 }
 
-/* A retry gains nothing over a job that is submitted now. */
+/* A retry gains nothing over a job that is submitted now, or over the rest of its sweep. */
 static void send_to_back(struct job *j)
 {
     struct daemon *d = j->daemon;
     struct err e = ERR_INIT;
-    int r = store_add_retry(d->store, j->id, clock_now().wall_us, &e);
+    int r = retries_keep_place(j) ? 0 : store_add_retry(d->store, j->id, clock_now().wall_us, &e);
     if (r == 0 && j->next_wall_us)
         r = job_set_next(j, 0, false, &e);
     if (r == 0 && j->limit_granted)

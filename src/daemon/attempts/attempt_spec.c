@@ -69,6 +69,7 @@ int attempt_fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
     s->reruns_at_limit = retries_apply_at_limit(j, s->job.limit_us);
     s->job.earlier_run_us = j->earlier_run_us;
     s->job.has_run = j->has_run;
+    s->lacked_script = j->has_run && job_had_note(j, JOBDIR_TOPIC_NO_SCRIPT);
     s->job.submit_wall_us = j->submit_wall_us;
     s->job.notify_only = j->notify_flags & JOB_NOTIFY_ONLY;
     s->job.request.mps = job_uses_mps(j);

@@ -140,8 +140,9 @@ static void take_renamed(const struct job *j, struct jobdir_started *s)
 
 void output_names_fill(const struct job *j, struct jobdir_spec *s)
 {
-    s->claim_output = !j->has_run && default_output_is_exclusive(&s->job);
-    s->claim_error = !j->has_run && default_error_is_exclusive(&s->job);
+    bool has_files = j->has_run || j->retried; /* a failed exec has opened them too */
+    s->claim_output = !has_files && default_output_is_exclusive(&s->job);
+    s->claim_error = !has_files && default_error_is_exclusive(&s->job);
     s->job.output_number = s->job.error_number = 0;
     if (text_same(s->job.error, s->job.output)) {
         free((char *)s->job.error); /* errors follow the output, whichever name it gets */
@@ -156,7 +157,7 @@ void output_names_fill(const struct job *j, struct jobdir_spec *s)
         free((char *)*files[i]);
         *files[i] = job_array_output(pattern, array ? j->waits->id : j->id, j->array_index);
     }
-    if (!j->has_run && !s->job.append && keeps_earlier_files(j)) {
+    if (!has_files && !s->job.append && keeps_earlier_files(j)) {
         keep_earlier_file(j, s, false);
         keep_earlier_file(j, s, true);
     }

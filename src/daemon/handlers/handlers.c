@@ -95,10 +95,26 @@ static int change_layout(struct daemon *d, struct route_call *c, struct err *e)
 
 /* ---- jobs ---- */
 
+/* A task that has started may have its own spec, but its indices and dependency are the array's. */
+static int read_shown_spec(struct store *store, const struct job_view *v, struct job_spec *ret,
+                           struct err *e)
+{
+    AUTO(job_spec) struct job_spec shared = {};
+    int r = store_run_spec(store, v->id, ret, e);
+    if (r < 0 || !v->array_id || !v->attempt)
+        return r;
+    r = store_job_spec(store, v->id, &shared, e);
+    free((char *)ret->array);
+    free((char *)ret->dependency);
+    ret->array = take_ptr(shared.array);
+    ret->dependency = take_ptr(shared.dependency);
+    return r;
+}
+
 static int add_spec(struct daemon *d, uint64_t id, struct job_view *v, struct err *e)
 {
     job_spec_done(&d->handlers->spec);
-    int r = store_job_spec(d->store, id, &d->handlers->spec, e);
+    int r = read_shown_spec(d->store, v, &d->handlers->spec, e);
     if (r < 0)
         return r == -EILSEQ ? store_explain_damage(d->store, r, e) : r;
     job_view_add_spec(&d->handlers->spec, v);

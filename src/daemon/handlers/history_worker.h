@@ -95,6 +95,7 @@ void job_view_add_spec(const struct job_spec *s, struct job_view *v);
 struct params_cache {
     uint64_t id;
     json_t *spec, *notes;
+    json_t *own;              /* the spec of the last task, if it has its own */
     struct param_table table; /* of that spec */
     size_t batch_rows;
     char arguments[160];

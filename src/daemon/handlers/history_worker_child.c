@@ -7,10 +7,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/macros.h"
 #include "daemon/jobs/notes/task_record.h"
 #include "daemon/store/history/job_notes.h"
 #include "daemon/store/recovery/damage.h"
 #include "host/driver/ipc/message.h"
+#include "base/macros.h"
 #include "base/parse/json_writer.h"
 #include "daemon/store/usage_ledger.h"
 #include "daemon/store/history/unmanaged_sessions.h"
@@ -18,6 +20,7 @@
 #include "daemon/store/ended_jobs.h"
 #include "daemon/store/job_dependencies.h"
 #include "daemon/store/preemptions.h"
+#include "daemon/store/task_specs.h"
 #include "core/job/job_json.h"
 #include "core/job/job_params.h"
 #include "core/efficiency/job_summary.h"
@@ -37,6 +40,7 @@ struct reply {
     struct job_filter shows; /* only its fields for the visibility of details are used */
     size_t bytes;            /* of rows that are brief, or have details or parameters */
     struct params_cache params;
+    struct job_spec own_spec; /* of the last task, if it has one */
     struct job_spec spec;
     uint64_t spec_of; /* the job or array that `spec` belongs to; 0: none */
 };
@@ -52,6 +56,16 @@ static const struct reason *read_why(const struct job_row *row, struct reason *r
     return ret->count ? ret : NULL;
 }
 
+/* The job has ended between two runs, so its sums already have its last attempt. */
+static void show_last_run(struct job_view *v)
+{
+    int64_t span_us = v->start_wall_us ? MAX_OF(v->exit.ended_wall_us - v->start_wall_us, 0) : 0;
+    int64_t last_us = MIN_OF(span_us, v->past_run_us);
+    v->left_wall_us = v->start_wall_us + last_us;
+    v->past_run_us -= last_us;
+    v->earlier_run_us = MAX_OF(v->earlier_run_us - last_us, 0);
+}
+
 void job_view_from_row(const struct job_row *row, struct reason *why, struct job_view *ret)
 {
     *ret = (struct job_view){ .facts = row->facts,
@@ -65,9 +79,8 @@ void job_view_from_row(const struct job_row *row, struct reason *why, struct job
                               .exit = row->last.exit,
                               .enforced = -1 };
     ret->mem_bytes = ret->cpu_milli = 0; /* job_view_add_spec fills in the requested amounts */
-    bool ended_between_runs = row->has_run && row->last.outcome == JOB_PENDING;
-    if (ended_between_runs) /* past_run_us has its last attempt */
-        ret->left_wall_us = ret->start_wall_us;
+    if ((row->has_run || row->retried) && row->last.outcome == JOB_PENDING)
+        show_last_run(ret);
 }
 
 void job_view_add_spec(const struct job_spec *s, struct job_view *v)
@@ -77,6 +90,7 @@ void job_view_add_spec(const struct job_spec *s, struct job_view *v)
     v->params = s->params;
     v->dependency = s->dependency;
     v->recall_signal = s->recall_signal;
+    v->no_requeue = s->no_requeue;
     if (s->mem_bytes)
         v->mem_bytes = s->mem_bytes;
     if (s->cpu_milli)
@@ -86,8 +100,14 @@ void job_view_add_spec(const struct job_spec *s, struct job_view *v)
 void params_cache_done(struct params_cache *cache)
 {
     json_decref(cache->spec);
+    json_decref(cache->own);
     json_decref(cache->notes);
     param_table_done(&cache->table);
+}
+
+static json_t *own_spec_json(struct store *s, const struct job_view *v)
+{
+    return v->array_id && v->attempt ? store_task_spec_json(s, v->id) : NULL;
 }
 
 void job_view_add_params(struct store *s, const struct job_filter *f, struct params_cache *cache,
@@ -110,15 +130,17 @@ void job_view_add_params(struct store *s, const struct job_filter *f, struct par
         if (param_table_parse(json_get_text(cache->spec, "params"), &cache->table, NULL) < 0)
             param_table_done(&cache->table);
     }
-    v->params = json_get_text(cache->spec, "params");
+    json_decref(cache->own);
+    cache->own = own_spec_json(s, v);
+    const json_t *spec = cache->own ? cache->own : cache->spec;
+    v->params = json_get_text(spec, "params");
     v->param_table = v->params ? &cache->table : NULL;
     if (job_params_has_unused(v->params) && v->attempt) { /* It may have run an earlier command. */
         json_decref(cache->notes);
         v->notes = cache->notes = store_job_notes(s, v->id, v->attempt);
     }
     v->arguments =
-        v->params ? NULL
-                  : task_arguments(v->name, cache->spec, cache->arguments, sizeof cache->arguments);
+        v->params ? NULL : task_arguments(v->name, spec, cache->arguments, sizeof cache->arguments);
 }
 
 static bool may_be_large(const struct reply *r, const json_t *job)
@@ -163,7 +185,12 @@ static enum job_visibility add_details(struct reply *r, struct job_view *v)
             return JOB_VIEW_PUBLIC; /* report the job without details */
         r->spec_of = first;
     }
-    job_view_add_spec(&r->spec, v);
+    auto_json json_t *own = own_spec_json(r->store, v);
+    job_spec_done(&r->own_spec);
+    bool has_own = own && job_spec_from_json_lenient(own, &r->own_spec, NULL) == 0;
+    job_view_add_spec(has_own ? &r->own_spec : &r->spec, v);
+    v->array = r->spec.array;
+    v->dependency = r->spec.dependency;
     return job_filter_visibility(&r->shows, v->uid);
 }
 
@@ -603,6 +630,7 @@ static json_t *reply_to(struct store *s, json_t *query)
     if (code == -EILSEQ)
         code = store_explain_damage(r.store, code, &e);
     job_spec_done(&r.spec);
+    job_spec_done(&r.own_spec);
     params_cache_done(&r.params);
     json_put(to, "code", json_integer(code));
     json_put_text(to, "why", code < 0 ? e.text : NULL);

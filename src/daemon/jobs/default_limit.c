@@ -55,6 +55,15 @@ static void add_note(const struct job *j)
     job_add_note(j, (struct job_note){ .text = t.buf, .topic = NOTE_LOWERED_LIMIT });
 }
 
+static bool fits_signal(const struct lowered_limits *l, const struct job *j, int64_t length_us)
+{
+    AUTO(job_spec) struct job_spec own = {};
+    bool has_own = j->has_run && store_run_spec(j->daemon->store, j->id, &own, NULL) == 0;
+    const struct job_warn_signal *warning =
+        has_own ? &own.warning : map_get(&l->warnings, spec_id(j));
+    return job_warn_signal_check(warning, length_us, NULL) >= 0;
+}
+
 /* Returns 1, or 0 if the job keeps its limit because of its --signal. */
 static int replace(struct lowered_limits *l, struct job *j, const struct job_attrs *f,
                    struct err *e)
@@ -64,7 +73,7 @@ static int replace(struct lowered_limits *l, struct job *j, const struct job_att
     if (!commit_begin_write(d))
         return commit_write_error(d, e);
     int r = prepare_spec(l, j, e);
-    if (r < 0 || job_warn_signal_check(map_get(&l->warnings, spec_id(j)), length_us, NULL) < 0)
+    if (r < 0 || !fits_signal(l, j, length_us))
         return r;
     r = store_set_attrs(d->store, f, j->notify_flags, j->why, e);
     if (r < 0)

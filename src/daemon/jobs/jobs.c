@@ -482,6 +482,12 @@ static void follow_move(struct job *j, enum job_event ev, enum job_state to)
         port_release(j);
 }
 
+/* An attempt whose exec fails has a start time too. */
+static bool has_started_program(const struct attempt *a)
+{
+    return a->started_wall_us && a->exit.kind != EXIT_NOT_STARTED;
+}
+
 static int write_event(struct job *j, enum job_event ev, enum job_state to,
                        const struct reason *why, struct now now, struct err *e)
 {
@@ -492,7 +498,7 @@ static int write_event(struct job *j, enum job_event ev, enum job_state to,
         forget_warnings(j);
     if (j->resumable)
         follow_move(j, ev, to);
-    if (ev == JOB_EV_REQUEUE && j->attempt->started_wall_us) {
+    if (ev == JOB_EV_REQUEUE && has_started_program(j->attempt)) {
         j->has_run = true;
         j->past_run_us += job_attempt_run_us(j, now);
     }

@@ -29,8 +29,24 @@ static bool is_covered(const struct job *j, enum job_state verdict)
     }
 }
 
+bool retries_keep_place(const struct job *j)
+{
+    const struct job *other;
+    if (!j->array_id && !j->batch_id)
+        return false;
+    for (size_t i = 0; (other = jobs_next(j->daemon, &i));) {
+        bool may_be_held =
+            other->max_failures && !other->hold && job_awaits_first_run(&other->facts);
+        if (may_be_held && other != j && job_sweep_id(&other->facts) == job_sweep_id(&j->facts))
+            return true;
+    }
+    return false;
+}
+
 static uint32_t count_quick_failures(const struct job *j, struct now now)
 {
+    if (retries_keep_place(j))
+        return 0;
     return retry_count_quick_failures(j->quick_failures, j->verdict, job_attempt_run_us(j, now));
 }
 

@@ -22,4 +22,10 @@ void retries_end_delay(struct job *j);
 /* A forecast for an attempt that starts now: is the job retried if it reaches this time limit? */
 bool retries_apply_at_limit(const struct job *j, int64_t limit_us);
 
+/*
+ * True if --max-failures could still hold another job of its sweep. Its retry then keeps its place
+ * and has no delay, or all of them would start before the first final failure.
+ */
+bool retries_keep_place(const struct job *j);
+
 #endif

@@ -1,9 +1,11 @@
 #include "daemon/queue/corrections.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/environment.h"
+#include "base/location/id_prefix.h"
 #include "base/parse/shell_quote.h"
 #include "base/strv.h"
 #include "core/job/job_array.h"
@@ -14,10 +16,10 @@
 #include "core/job/own_variables.h"
 #include "core/proto/job_change.h"
 #include "daemon/daemon.h"
-#include "daemon/jobs/notes/notes.h"
 #include "daemon/queue/reruns.h"
 #include "daemon/store/history/job_notes.h"
 #include "daemon/store/jobs.h"
+#include "daemon/store/task_specs.h"
 
 #define ADDED_MAX 256 /* variables; each takes a search of the environment */
 
@@ -164,7 +166,10 @@ struct earlier_command {
 static int note_task(const struct job_row *row, void *arg)
 {
     const struct earlier_command *c = arg;
-    if (job_awaits_first_run(&row->facts) || !row->last.attempt)
+    if (!job_state_ended(row->state) || !row->last.attempt)
+        return 0;
+    auto_json json_t *own = store_task_spec_json(c->store, row->id);
+    if (own)
         return 0;
     uint32_t attempt = row->last.attempt;
     auto_json json_t *notes = store_job_notes(c->store, row->id, attempt);
@@ -192,11 +197,59 @@ int corrections_note_earlier_command(struct daemon *d, uint64_t array_id, struct
     return store_each_job(d->store, &all, note_task, &command, e);
 }
 
-void corrections_note_own_command(const struct job *task, const struct job_spec *s)
+/* ---- the changes that named a task ---- */
+
+struct changed_tasks {
+    struct job_array rerun;
+    uint32_t *indices; /* those of `rerun` that a change has named */
+    size_t count, alloc;
+    uint64_t last_id;
+};
+
+static void changed_tasks_done(struct changed_tasks *l)
 {
-    AUTO(text) struct text t = TEXT_INIT;
-    text_add(&t, "this task was given a command of its own:");
-    shell_quote_args(&t, s->argv, strv_count(s->argv));
-    job_remove_note(task, JOB_PARAMS_EARLIER_COMMAND);
-    job_add_note(task, (struct job_note){ t.buf, JOB_PARAMS_EARLIER_COMMAND, JOB_NOTE_DETAIL });
+    job_array_done(&l->rerun);
+    free(l->indices);
+}
+
+static void add_changed_task(uint64_t id, uint32_t index, void *arg)
+{
+    struct changed_tasks *l = arg;
+    if (job_array_position(&l->rerun, index) < 0)
+        return;
+    ARRAY_ROOM(l->indices, l->alloc, l->count + 1);
+    l->indices[l->count++] = index;
+    l->last_id = id;
+}
+
+static int repeat_changes(struct store *store, uint64_t id, struct job_spec *s, struct err *e)
+{
+    auto_json json_t *changes = store_task_changes(store, id);
+    int r = 0;
+    for (size_t i = 0; r == 0 && i < json_array_size(changes); i++) {
+        AUTO(job_spec) struct job_spec old = *s;
+        *s = (struct job_spec){};
+        r = corrections_apply(&old, json_array_get(changes, i), s, e);
+        s->copy_of = old.copy_of;
+    }
+    s->begin_wall_us = s->deadline_wall_us = 0; /* as in every rerun */
+    return r < 0 ? err_wrap(e, r, "cannot repeat the changes of job %" PRIu64, id) : 0;
+}
+
+int corrections_repeat_for_task(struct daemon *d, struct job_spec *s, struct text *notes,
+                                struct err *e)
+{
+    AUTO(changed_tasks) struct changed_tasks l = {};
+    if (!s->array || job_array_parse(s->array, &l.rerun, NULL) < 0)
+        return 0; /* The submission reports a wrong array. */
+    int r = store_each_changed_task(d->store, s->copy_of, add_changed_task, &l, e);
+    if (r < 0 || !l.count)
+        return r;
+    if (l.rerun.count == 1)
+        return repeat_changes(d->store, l.last_id, s, e);
+    text_addf(rerun_note(notes), "the copy lacks the changes that named %" PRIu64 "_[", s->copy_of);
+    job_array_add_text(notes, l.indices, l.count);
+    text_addf(notes, "]; a rerun of one task keeps them: divvy submit --again %s%" PRIu64 "_%u",
+              id_prefix(""), s->copy_of, l.indices[0]);
+    return 0;
 }

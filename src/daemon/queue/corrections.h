@@ -14,7 +14,6 @@
 #include "daemon/api/api.h"
 
 struct daemon;
-struct job;
 
 /* True if the change has one of these keys. */
 bool corrections_requested(const json_t *change);
@@ -23,11 +22,16 @@ bool corrections_requested(const json_t *change);
 int corrections_apply(struct job_spec *old, json_t *change, struct job_spec *ret, struct err *e);
 
 /*
- * Views show one command for all tasks of an array. Call this before replacing it: each task that has
- * started gets a note with the command that it keeps.
+ * Call this before replacing the command of an array. A task that has ended without a spec of its own
+ * (task_specs.h) will show the new command, so it gets a note with the one that it ran.
  */
 int corrections_note_earlier_command(struct daemon *d, uint64_t array_id, struct err *e);
-/* The same for a task that a change has named, and that gets the command of `s`. */
-void corrections_note_own_command(const struct job *task, const struct job_spec *s);
+
+/*
+ * `s` is a rerun, with its tasks selected. If it has one task, it gets the changes that named that
+ * task. Otherwise `notes` lists the tasks that lose theirs. The caller always releases `s`.
+ */
+int corrections_repeat_for_task(struct daemon *d, struct job_spec *s, struct text *notes,
+                                struct err *e);
 
 #endif

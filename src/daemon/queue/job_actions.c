@@ -119,17 +119,22 @@ static bool reaches_whole_job(const struct job_signal *s)
     return !has_target && s->step == JOB_SIGNAL_NO_STEP;
 }
 
+static bool ends_pause(const struct job *j, const struct job_signal *s)
+{
+    return s->signal == SIGCONT && reaches_whole_job(s) && j->paused_by_owner;
+}
+
 /* SIGSTOP pauses a job on its GPU. Other signals are delivered at once, and are not stored. */
 static int send_signal(struct job *j, const struct job_signal *s, struct err *e)
 {
     auto_close int dir = -1;
+    if (ends_pause(j, s))
+        return job_resume(j, e);
     if (j->state != JOB_RUNNING)
         return err_set(e, -EBUSY, "job %s is %s; only running jobs can be sent a signal",
                        job_label(&j->facts).text, job_state_name(j->state));
     if (s->signal == SIGSTOP && reaches_whole_job(s))
         return j->paused_by_owner ? 0 : job_pause(j, true, e);
-    if (s->signal == SIGCONT && reaches_whole_job(s) && j->paused_by_owner)
-        return job_resume(j, e);
     int r = jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, e);
     return r < 0 ? r : jobdir_write_signal(dir, s, e);
 }
@@ -204,12 +209,12 @@ static int refuse_ended(const struct action *a, uint64_t id, struct err *e)
     return err_set(e, -EALREADY, "job %s has ended already", jobs_label(a->daemon, id).text);
 }
 
-static bool suits(enum job_action what, const struct job *j)
+static bool suits(const struct action *a, const struct job *j)
 {
     struct stop requeue = stop_by_rule(STOP_REQUEUE);
     if (!j || job_state_ended(j->state))
         return false;
-    switch (what) {
+    switch (a->what) {
     case JOB_ACTION_HOLD:
         return job_awaits_first_run(&j->facts);
     case JOB_ACTION_RELEASE:
@@ -217,7 +222,7 @@ static bool suits(enum job_action what, const struct job *j)
     case JOB_ACTION_RESUME:
         return can_be_released(j) || j->paused_by_owner;
     case JOB_ACTION_SIGNAL:
-        return j->state == JOB_RUNNING;
+        return j->state == JOB_RUNNING || ends_pause(j, a->signal);
     case JOB_ACTION_REQUEUE:
     case JOB_ACTION_REQUEUE_HOLD:
         return j->state == JOB_RUNNING && job_would_rerun(j, &requeue);
@@ -233,7 +238,7 @@ static void act(struct action *a, uint64_t id)
     struct err e = ERR_INIT;
     struct job *j = jobs_find(a->daemon, id);
     a->paused += a->what == JOB_ACTION_RELEASE && j && j->paused_by_owner;
-    if (a->skips_unsuitable && !suits(a->what, j))
+    if (a->skips_unsuitable && !suits(a, j))
         return;
     int r = j && !job_state_ended(j->state) ? act_on(a, j, &e) : refuse_ended(a, id, &e);
     if (r >= 0 && j)
@@ -245,10 +250,10 @@ static void act(struct action *a, uint64_t id)
 }
 
 /* A signal goes only to the running tasks of an array, and a hold only to the waiting ones. */
-static bool is_meant_by_array(enum job_action what, const struct job *j)
+static bool is_meant_by_array(const struct action *a, const struct job *j)
 {
-    if (what == JOB_ACTION_SIGNAL || what == JOB_ACTION_HOLD)
-        return suits(what, j);
+    if (a->what == JOB_ACTION_SIGNAL || a->what == JOB_ACTION_HOLD)
+        return suits(a, j);
     return j && !job_state_ended(j->state);
 }
 
@@ -259,7 +264,7 @@ static void act_on_array(struct action *a, const struct eligibility *w)
     a->whole_array = true;
     for (size_t i = 0; i < count; i++) {
         const struct job *j = jobs_find(a->daemon, eligibility_task_id(w, i));
-        if (is_meant_by_array(a->what, j))
+        if (is_meant_by_array(a, j))
             act(a, j->id);
     }
     if (a->done || a->failed || a->skips_unsuitable)

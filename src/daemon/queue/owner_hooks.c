@@ -8,6 +8,18 @@
 #include "daemon/daemon.h"
 #include "daemon/notify/notify.h"
 
+/* A hook that reports on a whole array has the array's command and variables. */
+static int read_told(struct store *store, const struct owner_hook *h, struct job_spec *ret,
+                     struct err *e)
+{
+    int r = store_run_spec(store, h->job.id, ret, e);
+    bool ends_array = ret->notify_once && h->kind == NOTIFICATION_END;
+    if (r < 0 || (!h->of_sweep && !ends_array))
+        return r;
+    job_spec_done(ret);
+    return store_job_spec(store, h->job.id, ret, e);
+}
+
 static int submit(struct daemon *d, const struct owner_hook *h, struct err *e)
 {
     const struct job_attrs *j = &h->job;
@@ -15,7 +27,7 @@ static int submit(struct daemon *d, const struct owner_hook *h, struct err *e)
     AUTO(job_spec) struct job_spec s = {};
     auto_free gid_t *groups = NULL;
     size_t count = 0;
-    int r = store_job_spec(d->store, j->id, &told, e);
+    int r = read_told(d->store, h, &told, e);
     if (r == 0)
         r = store_job_groups(d->store, j->id, &groups, &count, e);
     if (r < 0)

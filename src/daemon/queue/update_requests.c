@@ -143,19 +143,17 @@ static int write_shared_spec(struct job *first, const struct job_spec *s, const 
     return r < 0 ? r : eligibility_change(first, s, e);
 }
 
-static int write_own_spec(const struct job *task, const struct job_spec *s, const json_t *change,
+static int write_own_spec(const struct job *task, const struct job_spec *s, json_t *change,
                           struct err *e)
 {
     if (job_change_has(change, "array") || job_change_has(change, "dependency"))
         return err_set(e, -EINVAL,
                        "--array and --dependency apply only to the whole array %" PRIu64,
                        task->array_id);
-    if (job_change_has(change, "argv"))
-        corrections_note_own_command(task, s);
-    return store_set_task_spec(task->daemon->store, task->id, s, e);
+    return store_set_task_spec(task->daemon->store, task->id, s, change, e);
 }
 
-static int write_all(const struct waiting *l, const struct job_spec *s, const json_t *change,
+static int write_all(const struct waiting *l, const struct job_spec *s, json_t *change,
                      struct err *e)
 {
     struct job *first = l->jobs[0];
@@ -170,6 +168,17 @@ static void add_note(char **note, const char *more)
 {
     auto_free char *before = take_ptr(*note);
     *note = before && more ? text_fmt("%s. %s", before, more) : text_dup(more ? more : before);
+}
+
+/* These options decide what follows a run, and its next run was decided when the last one ended. */
+static char *note_of_next_run(const struct job *j, const struct job_spec *s, const json_t *change)
+{
+    bool drops_retry = job_change_has(change, "retries") && s->retries < MAX_OF(j->retried, 1u);
+    bool forbids_requeue = job_change_has(change, "no_requeue") && s->no_requeue;
+    if (!j->has_run || (!drops_retry && !forbids_requeue))
+        return NULL;
+    return text_fmt("job %s is already queued for another run; to prevent that: divvy cancel %s%s",
+                    job_label(&j->facts).text, id_prefix(""), job_label(&j->facts).text);
 }
 
 static int change_waiting(struct daemon *d, const struct api_caller *who, const struct waiting *l,
@@ -215,6 +224,8 @@ static int change_waiting(struct daemon *d, const struct api_caller *who, const 
     auto_free char *dropped = job_change_dropped_note(&old.request, &changed.request, change);
     auto_free char *terms =
         request_same(&old.request, &changed.request) ? NULL : recall_terms(d, &changed);
+    auto_free char *next_run = note_of_next_run(pending, &changed, change);
+    add_note(ret_note, next_run);
     add_note(ret_note, dropped);
     add_note(ret_note, terms);
     AUTO(text) struct text node = TEXT_INIT;
@@ -483,6 +494,8 @@ static int resubmission_spec(struct daemon *d, uint64_t id, json_t *change, bool
         rerun_select_tasks(ret, array, notes);
     else if (!failed)
         r = revisions_select_current(d, ret, e);
+    if (r == 0)
+        r = corrections_repeat_for_task(d, ret, notes, e);
     if (r < 0)
         return r;
     if (names_tasks || !array)

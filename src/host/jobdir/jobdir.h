@@ -82,6 +82,9 @@ struct jobdir_shim {
 };
 void jobdir_shim_done(struct jobdir_shim *s);
 
+/* The topic of the note of an attempt whose interpreter was started for a missing script. */
+#define JOBDIR_TOPIC_NO_SCRIPT "no_script"
+
 struct jobdir_spec {
     uint64_t job_id;
     uint32_t attempt;
@@ -116,6 +119,7 @@ struct jobdir_spec {
     bool device_filter;    /* deny all NVIDIA devices except the task's own */
     bool claim_output;     /* job.output must be a new file (core/job/default_output.h) */
     bool claim_error;      /* so must job.error */
+    bool lacked_script;    /* its previous attempt has the note JOBDIR_TOPIC_NO_SCRIPT */
     bool may_wait;         /* report `later` if its directory or output is unavailable */
     bool reruns_at_limit;  /* for messages: --retries applies if it reaches its time limit */
     bool setuid;           /* outside containers: neither no_new_privs nor a smaller bounding set */

@@ -211,6 +211,7 @@ static const struct json_row spec_rows[] = {
     { "claim_error", SPEC(claim_error), JSON_OMITTED },
     { "output_number", SPEC(job.output_number), JSON_OMITTED }, /* see kept_output.h */
     { "error_number", SPEC(job.error_number), JSON_OMITTED },
+    { "lacked_script", SPEC(lacked_script), JSON_OMITTED },
     { "may_wait", SPEC(may_wait), JSON_OMITTED },
     { "has_run", SPEC(job.has_run), JSON_OMITTED },
     { "reruns_at_limit", SPEC(reruns_at_limit), JSON_OMITTED },

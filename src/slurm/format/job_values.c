@@ -50,7 +50,14 @@ static const struct {
 
 uint32_t slurm_state_bit(const struct job_view *v, enum job_state s)
 {
-    return s == JOB_RUNNING && v->paused ? SUSPENDED : 1u << s;
+    return (s == JOB_RUNNING || s == JOB_PENDING) && v->paused ? SUSPENDED : 1u << s;
+}
+
+uint32_t slurm_restarts(const struct job_view *v)
+{
+    if (v->state == JOB_PENDING && (v->has_run || v->retried))
+        return v->attempt;
+    return v->attempt ? v->attempt - 1 : 0;
 }
 
 static size_t row_of(const struct job_view *v, enum job_state s)
@@ -158,15 +165,21 @@ static const char *ended_by(enum job_state s)
     }
 }
 
-static enum reason_code first_code(const struct job_view *v)
+static struct reason reason_of(const struct job_view *v)
 {
     struct reason r = {};
     if (v->why)
-        return v->why->count ? v->why->clauses[0].code : REASON_NONE;
+        return *v->why;
     json_t *facts = json_object_get(v->json, "reason_facts");
-    if (!json_array_size(facts) || reason_from_json(facts, &r, NULL) < 0 || !r.count)
-        return REASON_NONE;
-    return r.clauses[0].code;
+    if (json_array_size(facts) && reason_from_json(facts, &r, NULL) < 0)
+        r.count = 0;
+    return r;
+}
+
+static enum reason_code first_code(const struct job_view *v)
+{
+    struct reason r = reason_of(v);
+    return r.count ? r.clauses[0].code : REASON_NONE;
 }
 
 enum job_state slurm_sacct_state(const struct job_view *v)
@@ -187,8 +200,14 @@ const char *slurm_reason(const struct job_view *v)
 {
     if (v->state != JOB_PENDING)
         return ended_by(v->state);
-    if ((v->hold && !v->moving) || v->paused)
+    if (v->paused)
+        return "None";
+    if (v->hold && !v->moving)
         return v->hold == JOB_HOLD_OPERATOR ? "JobHeldAdmin" : "JobHeldUser";
+    struct reason r = reason_of(v);
+    for (size_t i = 0; i < r.count; i++)
+        if (r.clauses[i].code == REASON_RETRY_DELAYED) /* it follows the cause of the retry */
+            return "BeginTime";
     return waits_for(first_code(v));
 }
 

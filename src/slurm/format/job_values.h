@@ -20,10 +20,12 @@
 #define SLURM_WRAP "wrap"                /* the name of an sbatch --wrap job */
 #define SLURM_EMULATED_VERSION "22.05.8" /* the release whose output is imitated */
 
-/* `s` is the job's state, or slurm_sacct_state. A running job that is paused is SUSPENDED. */
+/* `s` is the job's state, or slurm_sacct_state. A paused job is SUSPENDED, also between runs. */
 const char *slurm_state(const struct job_view *v, enum job_state s);       /* "RUNNING" */
 const char *slurm_state_short(const struct job_view *v, enum job_state s); /* "R" */
 uint32_t slurm_state_bit(const struct job_view *v, enum job_state s);
+/* How often it has returned to the queue. */
+uint32_t slurm_restarts(const struct job_view *v);
 /*
  * Parses "PD,running,all" into a mask of slurm_state_bit. A Slurm state that Divvy lacks sets a
  * bit that matches no job, so the mask is still nonzero. -EINVAL: not a Slurm state.

@@ -109,7 +109,7 @@ static void put_state(json_t *j, const struct job_view *v)
     json_put_text(j, "dependency", v->dependency ? v->dependency : "");
     json_put_i64(j, "priority", v->hold ? 0 : 1);
     json_put(j, "nice", v->nice ? json_integer(v->nice) : json_null());
-    json_put_i64(j, "restart_cnt", v->attempt > 1 ? v->attempt - 1 : 0);
+    json_put_i64(j, "restart_cnt", slurm_restarts(v));
     json_put_i64(j, "exit_code", slurm_exit(&v->exit));
     json_put_i64(j, "derived_exit_code", slurm_exit(&v->exit));
 }
@@ -203,7 +203,7 @@ json_t *slurm_json_job(const struct slurm_job *row)
     json_put_text(j, "cluster", row->host);
     json_put_text(j, "comment", v->comment ? v->comment : "");
     json_put_bool(j, "batch_flag", !v->attached);
-    json_put_bool(j, "requeue", true);
+    json_put_bool(j, "requeue", !v->no_requeue && !v->attached);
     put_owner(j, row);
     put_array(j, v);
     put_state(j, v);

@@ -72,7 +72,7 @@ static void cpus_per_task(struct text *t, const void *row)
 static void restarts(struct text *t, const void *row)
 {
     VIEW;
-    text_addf(t, "%u", v->attempt > 1 ? v->attempt - 1 : 0);
+    text_addf(t, "%u", slurm_restarts(v));
 }
 
 static void suspended(struct text *t, const void *row)

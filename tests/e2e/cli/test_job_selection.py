@@ -132,7 +132,7 @@ def test_waiting_for_the_name_of_a_failed_job_is_no_success(divvy):
 def test_a_refused_selection_does_not_mislead(divvy):
     divvy.wait_state(divvy.submit("--no-requeue", "--", "sleep", "600"), "running")
     assert "no requeueable job" in divvy.run("requeue", "--mine").stderr
-    assert "paused jobs as running" in divvy.run("cancel", "--state", "paused", check=False).stderr
+    assert "as running if it has started" in divvy.run("cancel", "--state", "paused", check=False).stderr
 
 
 def test_retry_takes_an_option_before_the_id(divvy):

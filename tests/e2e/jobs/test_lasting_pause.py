@@ -89,6 +89,18 @@ def test_it_lasts_through_a_restore_of_an_earlier_backup(box, divvy):
     assert_it_waits_for_resume(box, job)
 
 
+@pytest.mark.parametrize("by_filter", [False, True])
+def test_it_is_shown_between_runs_and_ends_with_sigcont(box, divvy, by_filter):
+    job = paused_job(box)
+    divvy.run("requeue", job)
+    divvy.wait_state(job, "pending")
+    assert f"#{job} is paused until" in divvy.run("why", job).stdout
+    assert harness.run(harness.PROGRAMS / "srun" / "squeue", "-h", "-o", "%t %r", env=divvy.env).stdout == "S None\n"
+    assert "only running jobs" in divvy.run("signal", "USR1", job, check=False).stderr
+    divvy.run("signal", "CONT", "--mine" if by_filter else job)
+    until(lambda: events(box).count("start") == 2, "it has started again")
+
+
 def test_a_running_job_stays_stopped_through_a_crash(box, divvy):
     job = paused_job(box)
     divvy.kill()

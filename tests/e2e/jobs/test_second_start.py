@@ -10,12 +10,12 @@ import harness
 from harness import until
 
 # The first run fails when the test says so, and the second completes.
-BODY = '[ "${DIVVY_ATTEMPT#*.}" = 1 ] || exit 0\nuntil [ -e "$GO" ]; do sleep 0.05; done\nexit 1\n'
+BODY = '[ "${DIVVY_ATTEMPT#*.}" = 1 ] || exit 0\n: >"$GO.begun"\nuntil [ -e "$GO" ]; do sleep 0.05; done\nexit 1\n'
 
 
 def submit(box, *words, **more):
     job = box.divvy.submit("--retries", 1, "--env", f"GO={box.folder}/go", "-o", box.folder / "log", *words, **more)
-    box.divvy.wait_state(job, "running")
+    until((box.folder / "go.begun").exists, "its program has begun")  # The state precedes the exec.
     return job
 
 
@@ -57,6 +57,36 @@ def test_a_program_that_cannot_be_run(box, divvy, role, damage):
     assert_it_waits_until_repaired(box, job, "own-sh", lambda: aside.replace(shell))
 
 
+@pytest.mark.parametrize("interpreter", ["bash", "python3"])
+def test_a_renamed_script_of_an_interpreter(box, divvy, interpreter):
+    script, aside = box.folder / "train", box.folder / "aside"
+    script.write_text(BODY if interpreter == "bash" else f"import os, sys\nsys.exit(bool(os.system({BODY!r})))\n")
+    job = submit(box, "--", interpreter, "train")
+    script.rename(aside)
+    assert_it_waits_until_repaired(box, job, "its script train is missing", lambda: aside.rename(script))
+
+
+def test_a_frozen_script_may_be_renamed(box, divvy):
+    project = git_projects.repository(box.folder / "project", {"train.sh": BODY})
+    job = submit(box, "--freeze", "--", "sh", "train.sh", cwd=project)
+    (project / "train.sh").rename(project / "aside")
+    (box.folder / "go").touch()
+    assert divvy.wait(job)["state"] == "completed"
+
+
+@pytest.mark.parametrize("interpreter", [(), ("sh",)])
+def test_a_program_or_script_that_was_never_there_fails(box, divvy, interpreter):
+    harness.write_program(box.folder / "train", "#!/bin/sh\n")
+    options = "--hold", "--array", "0-1%1", "--retries", 2, "--max-failures", 1
+    job = divvy.submit(*options, "--", *interpreter, "./train")
+    (box.folder / "train").unlink()
+    divvy.run("release", job)
+    failed = divvy.wait_state(f"{job}_0", "failed")
+    assert (failed["retried"], failed.get("has_run", False)) == (2, bool(interpreter))
+    assert divvy.show(f"{job}_1")["hold"]
+    assert len(list(box.folder.glob("divvy-*.out"))) == 1
+
+
 def test_a_frozen_copy_that_git_clean_has_deleted(box, divvy):
     project = git_projects.repository(box.folder / "project", {"train.sh": BODY})
     job = submit(box, "--freeze", "--", "sh", "train.sh", cwd=project)
@@ -65,10 +95,11 @@ def test_a_frozen_copy_that_git_clean_has_deleted(box, divvy):
     git_projects.git(project, "clean", "-fdx")
 
     def repair():
+        until(lambda: "cancel the job and resubmit it" in (divvy.show(job)["reason"] or ""), "it has advice")
         shutil.rmtree(copies, ignore_errors=True)
         saved.rename(copies)
 
-    assert_it_waits_until_repaired(box, job, "frozen copy is damaged or missing", repair)
+    assert_it_waits_until_repaired(box, job, f"frozen copy is damaged or missing: there is no {copies}/", repair)
 
 
 def test_quick_failures_back_off_also_across_a_restart(box):
@@ -89,6 +120,8 @@ def test_quick_failures_back_off_also_across_a_restart(box):
 
     before = delayed_after(12)
     assert before["attempt"] == 12 and f"divvy release {job}" in before["reason"]
+    squeue = harness.run(harness.PROGRAMS / "srun" / "squeue", "-h", "-o", "%t %r", env=divvy.env)
+    assert squeue.stdout == "PD BeginTime\n"
     divvy.kill()
     divvy.start().wait(divvy.submit("--", "true"))
     assert divvy.show(job)["reason_facts"] == before["reason_facts"]

@@ -28,6 +28,12 @@ static bool is_running(const struct job_view *v)
     return v->state == JOB_RUNNING;
 }
 
+/* SIGCONT also ends a pause between two runs. divvyd skips such a job for other signals. */
+static bool may_take_signal(const struct job_view *v)
+{
+    return is_running(v) || v->paused;
+}
+
 static bool is_waiting(const struct job_view *v)
 {
     return job_awaits_first_run(&v->facts);

@@ -4,7 +4,6 @@
 
 #include "base/log.h"
 #include "base/parse/known_programs.h"
-#include "core/job/job_params.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
@@ -49,6 +48,12 @@ void job_add_note(const struct job *j, struct job_note note)
 bool job_has_note(const struct job *j, const char *topic)
 {
     auto_json json_t *notes = load(j);
+    return job_notes_find(notes, topic) >= 0;
+}
+
+bool job_had_note(const struct job *j, const char *topic)
+{
+    auto_json json_t *notes = store_job_notes(j->daemon->store, j->id, j->attempts - 1);
     return job_notes_find(notes, topic) >= 0;
 }
 
@@ -142,8 +147,6 @@ void job_add_launch_notes(const struct job *j, const struct jobdir_spec *spec)
 {
     if (job_lacks_time(&j->facts))
         repeat_note(j, NOTE_LOWERED_LIMIT);
-    if (j->array_id && j->has_run)
-        repeat_note(j, JOB_PARAMS_EARLIER_COMMAND);
     note_hook_in_empty_path(j, spec);
     if (j->request.no_shim && j->attempt->place.count && j->attempt->place.items[0].shim)
         advise(j, "--no-shim is ignored, because this server now requires the CUDA shim");

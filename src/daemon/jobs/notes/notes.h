@@ -22,6 +22,8 @@ void job_add_note(const struct job *j, struct job_note note);
 /* For both, the note may be from an earlier divvyd. */
 bool job_has_note(const struct job *j, const char *topic);
 void job_remove_note(const struct job *j, const char *topic);
+/* True if the attempt before the present one has such a note. */
+bool job_had_note(const struct job *j, const char *topic);
 /* Adds the supervisor's notes from the job directory `dir`. It may be called repeatedly. */
 void job_import_notes(const struct job *j, int dir);
 /* Notes the ways in which the attempt that is being launched differs from the request. */

@@ -9,10 +9,10 @@
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/store/ended_jobs.h"
-#include "daemon/store/history/job_notes.h"
 #include "daemon/store/history/job_results.h"
 #include "daemon/store/history/job_runs.h"
 #include "daemon/store/history/run_origins.h"
+#include "daemon/store/task_specs.h"
 #include "host/jobdir/git_file.h"
 #include "host/jobdir/output_result.h"
 
@@ -36,16 +36,15 @@ const char *task_arguments(const char *name, const json_t *spec, char *buffer, s
 
 static void record_values(const struct job *j, json_t *record)
 {
-    auto_json json_t *spec = NULL;
+    auto_json json_t *spec = store_task_spec_json(j->daemon->store, j->id);
     char arguments[ARGUMENTS_SIZE];
-    if (store_submitted_spec_json(j->daemon->store, j->array_id ? j->array_id : j->id, &spec,
-                                  NULL) < 0)
+    if (!spec && store_submitted_spec_json(j->daemon->store, j->array_id ? j->array_id : j->id,
+                                           &spec, NULL) < 0)
         return;
     json_t *values = job_params_values(json_get_text(spec, "params"), j->array_index);
     if (values) {
-        auto_json json_t *notes = store_job_notes(j->daemon->store, j->id, j->attempts);
         json_put(record, "params", values);
-        job_params_put_unused(record, json_get_text(spec, "params"), notes);
+        job_params_put_unused(record, json_get_text(spec, "params"), NULL);
     } else if (task_arguments(j->name, spec, arguments, sizeof arguments)) {
         json_put_text(record, "arguments", arguments);
     }

@@ -23,13 +23,14 @@
 /* An attempt after which the job was requeued has no outcome. */
 #define EARLIER_RUNS                                                                               \
     " FROM attempts WHERE job_id = id AND started_wall_us > 0 AND attempts.ended_wall_us > 0"      \
-    " AND outcome IS NULL"
+    " AND outcome IS NULL AND coalesce(exit, '') NOT LIKE '{\"kind\":\"not started\"%'"
 
 const char migration_8[] =
     "CREATE TABLE task_specs ("
     " job_id INTEGER PRIMARY KEY REFERENCES jobs (id) ON DELETE CASCADE,"
     TEXT("spec") "," /* as in `specs` */
-    " environment BLOB CHECK (typeof(environment) IN ('blob', 'null')));" /* as in `environments` */
+    " environment BLOB CHECK (typeof(environment) IN ('blob', 'null'))," /* as in `environments` */
+    TEXT("changes") " DEFAULT '[]');" /* JSON: the changes that named the task, oldest first */
 
     "UPDATE jobs SET facts = json_set(iif(facts = '', '{}', facts), '$.has_run', json('true'),"
     " '$.past_run_us', (SELECT sum(max(attempts.ended_wall_us - started_wall_us, 0))" EARLIER_RUNS "))"
