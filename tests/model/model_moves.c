@@ -5,13 +5,15 @@
  * jobs move, and only when the rule says so. Every member of a claim starts as soon as the last stop
  * has ended. No quota is ever exceeded, no move delays a reservation, and every job ends.
  *
- * Owners pause, resume and requeue jobs that have started, also in a move. A paused job neither moves
- * nor starts.
+ * Owners apply every verb, also in a move. A paused job does not move. One that is paused or held does
+ * not start, nor does one that was cancelled. A changed job starts with its new request, and a retry
+ * after an equal job that was submitted before it.
  *
  *     DIVVY_TEST_SEED=N model_moves    repeats a run
  */
 #include "lib/moving_server.h"
 
+#include "core/sched/order/next_job.h"
 #include "lib/random.h"
 #include "restart.h"
 
@@ -24,11 +26,15 @@ static struct sched_policy policy;
 static struct limits user_limits;
 static struct sched_maintenance maintenance;
 static int64_t due_us[JOBS + 1]; /* the end of its work, or of its stop */
-static bool paused[JOBS + 1];    /* without a GPU it is IS_ABSENT, as divvyd dequeues it */
+static bool paused[JOBS + 1], held[JOBS + 1];
+static uint64_t
+    ahead_of[JOBS + 1]; /* for a retry: an equal job that was submitted before it; or 0 */
+static bool was_changed[JOBS + 1];
 static uint64_t submitted, seed;
 static struct promises planned; /* when the claim was made */
 static struct {
     uint64_t up, down, several, paused_in_move, passed_over;
+    uint64_t held_in_move, cancelled, changed_starts, ordered_retries;
 } seen;
 
 #define CHECK(condition)                                                                           \
@@ -98,6 +104,32 @@ static void submit(struct dice *d)
 
 /* ---- invariants ---- */
 
+/* divvyd holds it in the scheduler. */
+static bool is_set_aside(uint64_t id)
+{
+    return jobs[id].state == IS_PENDING && (paused[id] || held[id]);
+}
+
+/* start_job asserts that no cancelled job starts, and check_resources that each gets its request. */
+static void checked_starts(void)
+{
+    bool waited[JOBS + 1] = {};
+    for (uint64_t id = 1; id <= submitted; id++)
+        waited[id] = jobs[id].state == IS_PENDING;
+    start_jobs();
+    for (uint64_t id = 1; id <= submitted; id++) {
+        if (!waited[id] || !holds_gpus(id))
+            continue;
+        CHECK(!paused[id] && !held[id]);
+        CHECK(!ahead_of[id] || jobs[ahead_of[id]].state != IS_PENDING);
+        seen.changed_starts += was_changed[id];
+        seen.ordered_retries += ahead_of[id] != 0;
+    }
+    for (uint64_t id = 1; id <= submitted; id++)
+        if (holds_gpus(id) || holds_gpus(ahead_of[id]))
+            ahead_of[id] = 0;
+}
+
 static void check_resources(void)
 {
     uint64_t mem_ppm[USERS] = { 0 }, running[USERS] = { 0 }, ram_bytes = 0;
@@ -126,6 +158,7 @@ static void check_new_claim(const struct move_claim *c)
     for (const struct move_member *m = c->members; m < c->members + c->count; m++) {
         const struct moving_job *j = &jobs[m->job_id];
         CHECK(m->moves == (m->job_id != c->for_job));
+        CHECK(j->state != IS_ABSENT && !is_set_aside(m->job_id));
         if (!m->moves)
             continue;
         CHECK(!paused[m->job_id]);
@@ -164,7 +197,7 @@ static size_t list_ready(uint64_t *ret_ids, uint64_t *ret_ppm)
             return 0;
         ret_ids[count] = id;
         ret_ppm[count] = charge_compute_ppm(&c->members[i].place);
-        count += jobs[id].state == IS_PENDING;
+        count += jobs[id].state == IS_PENDING && !is_set_aside(id);
     }
     return count;
 }
@@ -175,7 +208,7 @@ static void ask_about_jobs(void)
     const struct sched_amount before = sched_node_used(queue, &inv);
     (void)sched_estimate_starts(queue, &inv, now);
     for (uint64_t id = 1; id <= submitted; id++)
-        CHECK(jobs[id].state != IS_PENDING || why(id).text[0]);
+        CHECK(jobs[id].state != IS_PENDING || is_set_aside(id) || why(id).text[0]);
     const struct sched_amount after = sched_node_used(queue, &inv);
     CHECK(before.mem_bytes == after.mem_bytes && before.cpu_milli == after.cpu_milli);
 }
@@ -192,7 +225,7 @@ static void checked_turn(void)
     size_t ready = list_ready(ids, least_ppm);
     const struct promises before = promises_of(queue);
     bool is_unchanged = !memcmp(before.list, planned.list, planned.count * sizeof *planned.list);
-    start_jobs();
+    checked_starts();
     for (size_t i = 0; i < ready; i++)
         CHECK(holds_gpus(ids[i]) && charge_compute_ppm(&jobs[ids[i]].place) >= least_ppm[i]);
     if (ready && is_unchanged)
@@ -204,7 +237,7 @@ static void checked_turn(void)
     planned = last;
     check_new_claim(sched_move_claim(queue));
     begin_stops();
-    start_jobs();
+    checked_starts();
     check_promises(&planned);
     check_resources();
 }
@@ -242,44 +275,107 @@ static void end_due_jobs(struct dice *d, enum moving_state *ret_states)
         bool is_due = holds_gpus(id) && due_us[id] <= now.boot_us;
         bool is_cancelled = sched_move_member(queue, id) && dice_below(d, 30) == 0;
         if (is_cancelled || (is_due && jobs[id].state == IS_RUNNING))
-            remove_job(id); /* A paused one has reached its limit, and is retried on its resume. */
+            remove_job(id);
         else if (is_due)
             finish_stop(id);
         ret_states[id] = jobs[id].state;
     }
 }
 
-static void resume(uint64_t id)
+static void hold_jobs(void)
 {
-    paused[id] = false;
-    if (jobs[id].state != IS_ABSENT)
-        return;
+    for (uint64_t id = 1; id <= submitted; id++)
+        if (is_set_aside(id))
+            sched_hold(queue, id, INT64_MAX);
+}
+
+/* Resumes it too. */
+static void release(uint64_t id)
+{
+    if (is_set_aside(id))
+        sched_release(queue, id);
+    paused[id] = held[id] = false;
+}
+
+/* It comes back at its old place, with its whole time limit. */
+static void requeue(uint64_t id)
+{
+    remove_job(id);
     jobs[id].state = IS_PENDING;
     jobs[id].job.earlier_run_us = 0;
     sched_add(queue, &jobs[id].job);
 }
 
-/* It comes back with its whole time limit, as after a retry. */
-static void requeue(uint64_t id)
+/* Its owner has just submitted an equal job. */
+static void retry(uint64_t id)
 {
-    remove_job(id);
-    if (!paused[id])
-        resume(id);
+    struct sched_job *job = &jobs[id].job;
+    requeue(id);
+    struct sched_job equal = *job;
+    equal.id = ++submitted;
+    equal.order = 0;
+    add_job(equal);
+    ahead_of[id] = equal.id;
+    job->order = submitted + 1;
+    job->submit_us = now.boot_us;
+    sched_set_position(queue, job);
+}
+
+static void change(struct dice *d, uint64_t id)
+{
+    struct sched_job changed = jobs[id].job;
+    changed.request = roll_request(d);
+    changed.limit_us = (int64_t)(1 + dice_below(d, 6)) * CLOCK_HOUR;
+    sched_remove(queue, id);
+    was_changed[id] = hand_in(&changed, NULL) == 0;
+    if (was_changed[id])
+        jobs[id].job = changed;
+    sched_add(queue, &jobs[id].job);
+}
+
+static void apply_to_pending(struct dice *d, uint64_t id)
+{
+    bool is_member = sched_move_member(queue, id);
+    uint64_t verb = dice_below(d, 3);
+    for (uint64_t other = 1; other <= submitted; other++)
+        if (other == id || ahead_of[other] == id)
+            ahead_of[other] = 0; /* They are no longer equal. */
+    if (verb == 0) {
+        held[id] = true;
+        seen.held_in_move += is_member;
+    } else if (verb == 1) {
+        remove_job(id);
+        seen.cancelled++;
+    } else if (!is_member) {
+        change(d, id);
+    }
+}
+
+static void apply_to_started(struct dice *d, uint64_t id, bool is_moving)
+{
+    bool may_fail = !paused[id] && !sched_move_member(queue, id);
+    if (may_fail && submitted + 1 < JOBS && dice_below(d, 3) == 0) {
+        retry(id);
+        return;
+    }
+    paused[id] = dice_bool(d);
+    seen.paused_in_move += paused[id] && is_moving;
+    if (is_moving || !paused[id] || dice_bool(d))
+        requeue(id);
 }
 
 static void apply_verbs(struct dice *d, enum moving_state *states)
 {
     for (uint64_t id = 1; id <= submitted; id++) {
-        bool is_moving = sched_move_member(queue, id) && jobs[id].moves;
-        if (paused[id] && (submitted == JOBS || dice_below(d, 8) == 0)) {
-            resume(id);
-        } else if ((is_moving || jobs[id].state == IS_RUNNING) && submitted < JOBS &&
-                   dice_below(d, is_moving ? 10 : 60) == 0) {
-            paused[id] = dice_bool(d);
-            seen.paused_in_move += paused[id] && is_moving;
-            if (is_moving || !paused[id] || dice_bool(d))
-                requeue(id);
-        }
+        bool is_member = sched_move_member(queue, id);
+        bool is_moving = is_member && jobs[id].moves;
+        bool gets_verb = submitted < JOBS && dice_below(d, is_member ? 10 : 60) == 0;
+        if ((paused[id] || held[id]) && (submitted == JOBS || dice_below(d, 8) == 0))
+            release(id);
+        else if (gets_verb && (is_moving || jobs[id].state == IS_RUNNING))
+            apply_to_started(d, id, is_moving);
+        else if (gets_verb && jobs[id].state == IS_PENDING)
+            apply_to_pending(d, id);
         states[id] = jobs[id].state;
     }
 }
@@ -290,6 +386,9 @@ static void run(void)
     roll_server(&d);
     submitted = 0;
     memset(paused, 0, sizeof paused);
+    memset(held, 0, sizeof held);
+    memset(ahead_of, 0, sizeof ahead_of);
+    memset(was_changed, 0, sizeof was_changed);
     for (int64_t at_us, arrival_us = now.boot_us;
          (at_us = next_event_us(arrival_us)) < INT64_MAX;) {
         enum moving_state before[JOBS + 1] = { IS_ABSENT };
@@ -304,6 +403,7 @@ static void run(void)
         apply_verbs(&d, before);
         if (sched_move_claim(queue) && dice_below(&d, 4) == 0)
             restart_queue(new_queue);
+        hold_jobs();
         checked_turn();
         roll_ends(&d, before);
         if (dice_below(&d, 4) == 0)
@@ -323,6 +423,7 @@ static void moves_keep_every_promise(void **state)
         run();
     assert_true(seen.up && seen.down && seen.several); /* otherwise the streams prove nothing */
     assert_true(seen.paused_in_move && seen.passed_over);
+    assert_true(seen.held_in_move && seen.cancelled && seen.changed_starts && seen.ordered_retries);
 }
 
 int main(void)

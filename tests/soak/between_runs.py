@@ -12,6 +12,7 @@ from .jobs import Job
 from .workload import action, any_user, long_only
 
 SECONDS_BETWEEN = {"verbs_between_runs": 15}
+NAMED = "named"  # the value that only a change of the task itself gives its variable
 
 
 class Task:
@@ -43,6 +44,16 @@ class Task:
         self.loads.add("2")  # A change without an answer may have been committed.
         self.change(self.label, 2)
 
+    def change_variable(self) -> None:
+        targets = (self.sweep.id,), ("--sweep", self.sweep.id), ("--mine",), ("--state", "running")
+        self.run("change", *self.dice.choice(targets), "--env", f"SOAK_RATE={self.sweep.name}")
+
+    def change_own_variable(self) -> None:
+        self.run("change", self.label, "--env", f"SOAK_RATE={NAMED}")
+
+    def drop_value(self) -> None:
+        self.run("change", self.sweep.id, "--param", "memory=2G")
+
     def pause(self) -> None:
         if self.run(*self.dice.choice((("pause",), ("signal", "STOP"))), self.label):
             self.paused_in = self.paused_in or self.sweep.show()["attempt"]
@@ -72,6 +83,10 @@ class Task:
         runs = [run for run in self.site.ledger.runs(self.sweep.name) if run.job == self.sweep.id]
         changed = [run for run in runs if run.events.get("params", "0")[-1] not in self.loads]
         assert not changed, f"{self.sweep} ran with another command: {changed}"
+        complete = [run for run in runs if run.devices]
+        rates = [run.events.get("rate") for run in complete]  # Another task's filter may precede the first run.
+        assert all(rate in (rates[0], [NAMED]) for rate in rates), f"{self.sweep} ran with other variables: {complete}"
+        assert all(run.events["params"][:2] == ["1G", "1G"] for run in complete), f"{self.sweep} lost its value"
         assert job["state"] != "cancelled", f"a started task of {self.sweep} was cancelled: {job['reason']}"
         assert job["attempt"] == (self.paused_in or job["attempt"]), f"{self.sweep} started while it was paused"
 
@@ -83,6 +98,7 @@ def verbs_between_runs(site: Deployment, dice: Random) -> bool:
     sweep = task.sweep
     site.wait(lambda: site.ledger.holders(sweep.name) or sweep.show()["state"] in harness.ENDED, f"{sweep} starts")
     steps = [task.change_sweep, task.change_task, task.pause, task.resume, task.move, task.fail, task.requeue]
+    steps += task.change_variable, task.change_variable, task.change_own_variable, task.drop_value
     for words in ("hold", task.label), ("hold", "--sweep", sweep.id), ("release", task.label):
         steps.append(lambda words=words: task.run(*words))
     dice.shuffle(steps)

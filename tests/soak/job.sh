@@ -58,6 +58,7 @@ fail()
 trap 'record terminated; exit 143' TERM
 record start "${DIVVY_SLICES:-}"
 [ -z "${DIVVY_PARAM_memory:-}" ] || record params "$DIVVY_PARAM_memory" "$memory" "$load"
+[ -z "${SOAK_RATE:-}" ] || record rate "$SOAK_RATE"
 if [ $# -gt 0 ]; then
     report=$(divvy-probe --json) || fail $?
     lock_devices "$report"
