@@ -44,7 +44,8 @@ void off_gpu_adapt_request(const struct job *j, struct sched_job *s)
     uint64_t least_bytes = j->needs_mem_bytes / (s->mem_bytes ? 1 : 2); /* a default can shrink */
     s->mem_bytes = MAX_OF(least_bytes, p->ram_bytes + LEAST_RAM_BYTES) - p->ram_bytes;
     s->attained_gpu_us += booked_gpu_us(j);
-    s->earlier_run_us += p->run_us - pause_return_us(p->request.gpu_bytes);
+    /* Its return takes time, but a longer job than before would lose its place to shortest_first. */
+    s->earlier_run_us += MAX_OF(p->run_us - pause_return_us(p->request.gpu_bytes), 0);
     if (job_has_overtime(&s->facts) && s->nominal_us <= s->earlier_run_us)
         s->nominal_us += s->earlier_run_us;
 }

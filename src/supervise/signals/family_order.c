@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/macros.h"
+#include "base/text.h"
 #include "base/proc.h"
 
 #define WAIT_STEP_US 500

@@ -43,7 +43,8 @@ def test_pause_stops_the_running_task_and_holds_the_others(box, divvy):
     sweep = divvy.submit("--array", "1-3%1", "--", "bash", "-c", script)  # dash, within vfork, would not show the stop
     harness.until((box.folder / "pid").exists, "the first task's PID")
     status = pathlib.Path("/proc", (box.folder / "pid").read_text().strip(), "status")
-    assert divvy.run("pause", sweep).stderr == ""
+    divvy.wait_state(sweep, "running")
+    assert divvy.run("pause", sweep).stderr.endswith("uses its time, because it has no GPU\n")
     harness.until(lambda: "(stopped)" in status.read_text(), "the pause")
     assert [divvy.show(sweep + task)["hold"] for task in range(3)] == [None, "user", "user"]
     (box.folder / "go").touch()

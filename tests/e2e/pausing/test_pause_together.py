@@ -1,5 +1,6 @@
 """Several paused jobs at once, and programs that notice when their processes are suspended."""
 
+import contextlib
 import ctypes
 import os
 import signal
@@ -60,13 +61,18 @@ def test_cancelled_jobs_take_turns_to_save(box):
         assert (divvy.wait(job.id)["state"], job.events) == ("cancelled", ["start", "saved"])
 
 
+def has_begun_to_copy(job):
+    with contextlib.suppress(FileNotFoundError):
+        return job.file("pause")["out"]
+
+
 def test_copies_at_the_same_time_share_the_hosts_free_ram(box):
     divvy = pausing.start(box, mode="shared")
     jobs = [Job(box, name, "--gpu-mem", "10G", mem="8G").ready() for name in ("first", "second")]
-    pausing.set_free_ram(box, 512 * 15 // 100 + 12)
+    pausing.set_free_ram(box, 64)  # a tenth of its 512 GiB must stay free
     box.machine.sim("fault", "gpu0", "checkpoint-hangs:checkpoint")
     divvy.ask("POST", f"/v1/jobs/{jobs[0].id}/pause", {})
-    until(lambda: (jobs[0].file("pause") or {}).get("out"), "the first copy has begun")
+    until(lambda: has_begun_to_copy(jobs[0]), "the first copy has begun")
     assert "the host's free RAM has no room" in divvy.run("pause", jobs[1].id).stderr
 
 
