@@ -51,6 +51,19 @@ uint64_t outside_gpu_used_bytes(const struct gpu *c)
     return MAX_OF(sum, beyond(c->mem_used_bytes, c->gpu_model.reserved_bytes));
 }
 
+bool outside_gpu_is_explained(const struct gpu *c)
+{
+    enum : uint64_t { LESS_THAN_A_CONTEXT_BYTES = 200 << 20 };
+    uint64_t listed = 0;
+    if (gpu_memory_attributable(c))
+        return true;
+    if (gpu_memory_is_ram(c) || !(c->known & KNOWN_PROCESSES) || !(c->known & KNOWN_MEMORY))
+        return false;
+    for (size_t i = 0; i < c->process_count; i++)
+        listed += c->processes[i].mem_bytes == UINT64_MAX ? 0 : c->processes[i].mem_bytes;
+    return outside_gpu_used_bytes(c) <= listed + LESS_THAN_A_CONTEXT_BYTES;
+}
+
 uint64_t outside_gpu_free_bytes(const struct gpu *c)
 {
     uint64_t reserved = 0;

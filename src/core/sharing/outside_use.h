@@ -50,6 +50,8 @@ void outside_use_update(struct outside_use *u, const struct gpu *c, const struct
 
 /* The memory in use by everything on the GPU. */
 uint64_t outside_gpu_used_bytes(const struct gpu *c);
+/* False if processes that the driver does not list, as in a container, may have memory on the GPU. */
+bool outside_gpu_is_explained(const struct gpu *c);
 /* What is left for a new process; 0 if that is unknown. */
 uint64_t outside_gpu_free_bytes(const struct gpu *c);
 /* True for more than both 2 GiB and a tenth of the GPU. */

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/macros.h"
 #include "daemon/jobs/notes/task_record.h"
 #include "daemon/store/history/job_notes.h"
 #include "daemon/store/recovery/damage.h"

@@ -195,11 +195,12 @@ static bool is_idle(const struct daemon *d, const struct gpu *c, const struct ta
 /* A busy shared GPU is never idle, but may have memory that no share needs. */
 static bool should_try_pause(struct daemon *d, const struct gpu_record *m)
 {
-    if (!pause_checks_due(d, m) || !gpu_memory_attributable(&m->last))
+    if (!pause_checks_due(d, m))
         return false;
     const struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_current_inventory(d), m->row.uuid);
     if (!c || !c->share_count)
-        return is_idle(d, &m->last, &(struct target){ .gi = NOT_AN_INSTANCE });
+        return !m->last.process_count && outside_gpu_is_explained(&m->last) &&
+               !has_launched_job(d, &m->last, &(struct target){ .gi = NOT_AN_INSTANCE });
     uint64_t taken_bytes = inventory_committed_bytes(c, INT64_MIN) + inventory_borrowed_bytes(c);
     return taken_bytes + PAUSE_ROOM_BYTES <= sharing_capacity_bytes(&c->gpu);
 }

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "core/gpu/unified_memory.h"
 #include "core/job/pause/pause_rules.h"
 #include "daemon/health/internal.h"
 #include "daemon/store/key_value.h"
@@ -85,7 +84,9 @@ static const char *find_unsupported(const struct daemon *d, const struct gpu_rec
         return "it needs driver 580 or later";
     if (m->last.mig_now)
         return "the GPU is in MIG mode";
-    return gpu_model_is_unified(&m->last.gpu_model) ? "the GPU's memory is the host's RAM" : NULL;
+    if (gpu_memory_is_ram(&m->last))
+        return "Linux manages the GPU's memory as RAM";
+    return m->last.known & KNOWN_PROCESSES ? NULL : "the driver does not list the GPU's processes";
 }
 
 static bool model_is_being_tried(const struct daemon *d, const struct gpu_record *m)

@@ -48,7 +48,8 @@ static bool is_own_share(const struct job *j, const struct inventory_share *s)
 static struct pause_room measure(const struct job *j, const struct gpu_record *m)
 {
     const struct inventory_gpu *c = inventory_of(j);
-    struct pause_room room = { .free_bytes = outside_gpu_free_bytes(&m->last), .is_empty = true };
+    struct pause_room room = { .free_bytes = outside_gpu_free_bytes(&m->last),
+                               .is_empty = outside_gpu_is_explained(&m->last) };
     for (size_t i = 0; i < m->last.process_count; i++)
         room.is_empty = room.is_empty && m->owners && m->owners[i] == j->id;
     for (size_t i = 0; c && i < c->share_count; i++) {
@@ -182,7 +183,7 @@ static bool list_processes(const struct job *j, const struct gpu_record *m,
         request->pids[request->pid_count++] = p->pid;
         request->gpu_bytes += p->mem_bytes;
     }
-    return m->last.known & KNOWN_MEMORY && gpu_memory_attributable(&m->last);
+    return m->last.known & KNOWN_MEMORY && outside_gpu_is_explained(&m->last);
 }
 
 static bool has_process(const struct job *j, const struct gpu_record *m, bool mps)

@@ -193,7 +193,7 @@ def test_the_lines_of_a_batch_file_become_eligible_together(box, divvy, option, 
     lines = ["--nice 10 -- sleep 600"] * 20 + ["-- sleep 600"]
     jobs = submit_lines(box, divvy, lines, "--gpus", "2", option)
     assert divvy.json(*words.split(), "--sweep", jobs[0]) == {"jobs": jobs}
-    harness.until(lambda: divvy.json("queue", "--state", "running")["jobs"], "a start")
+    harness.until(lambda: "running" in states(divvy, *jobs), "a start")
     assert states(divvy, jobs[0], jobs[-1]) == ["pending", "running"]
 
 

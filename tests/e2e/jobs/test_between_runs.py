@@ -317,3 +317,15 @@ def test_no_verb_changes_a_task_unless_it_names_it_or_starts_a_paused_one(server
     promises.apply("resume {task}")
     sweep.await_runs(runs + 1)
     promises.check()
+
+
+def test_wait_does_not_take_an_earlier_run_for_the_result_of_a_cancelled_job(box):
+    box.machine.up("rtx4090")
+    divvy = box.divvy.start()
+    job = divvy.submit("--retries", 1, "--", "sh", "-c", "until [ -e go ]; do sleep 0.05; done; exit 3")
+    divvy.wait_state(job, "running")
+    divvy.run("hold", job)
+    (box.folder / "go").touch()
+    divvy.wait_state(job, "pending")
+    divvy.run("cancel", job)
+    assert divvy.run("wait", job, check=False).returncode == 130

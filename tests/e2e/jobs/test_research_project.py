@@ -71,15 +71,14 @@ def expire(divvy, *jobs):
 def test_a_project_is_continued_steered_repeated_and_traced(box, divvy, net):
     commit = git(net, "rev-parse", "HEAD").strip()
     values = "lr=hopeless,slow,fragile,wild"
-    sweep = divvy.submit("--param", values, *OPTIONS, "sh", "train.sh", "{lr}", cwd=net)
-    hopeless, slow, fragile = sweep, sweep + 1, sweep + 2
+    sweep = divvy.submit("--hold", "--param", values, *OPTIONS, "sh", "train.sh", "{lr}", cwd=net)
+    slow, fragile = sweep + 1, sweep + 2
     evaluation = divvy.submit("-d", f"afterok:{sweep}", "--", "sh", "-c", "cat logs/*.log >>../evaluated", cwd=net)
     (net / "train.sh").write_text("echo half-edited; exit 1\n")
     git(net, "commit", "-qam", "the next idea")
 
-    # One task waits for its second run, and one for its first, when their values are dropped.
-    trains(box, hopeless)
-    time_limits.shorten(divvy, hopeless, 1, HALF_HOUR)
+    # One task is held, and one waits, when their values are dropped.
+    divvy.run("release", "1_[1-3]")
     trains(box, slow)
     steered = divvy.run("change", sweep, "--param", "lr=slow,fragile,good").stdout
     assert steered == "added: 1_4\ndropped: 1_[0,3] (2 tasks)\n"
@@ -121,10 +120,9 @@ def test_a_project_is_continued_steered_repeated_and_traced(box, divvy, net):
     expire(divvy, sweep, repetition)
     assert table(divvy, sweep) == rows
     assert divvy.json("show", "--sweep", sweep)["state"] == "completed"
-    assert divvy.json("show", "1_0")["state"] == "cancelled"
     assert "1, this is job 2" in divvy.run("show", "1_1").stdout
     trainings = [run for run in divvy.json("history")["jobs"] if run["argv"][1] == "train.sh"]
-    assert len(trainings) == 9
+    assert len(trainings) == 8
     for run in trainings:
         assert (run["cwd"], run["git"]) == (str(net), {"commit": commit, "modified": False})
         assert first_line(run["outputs"][0]) == f"job {run['id']}.1"
@@ -168,7 +166,7 @@ def test_a_backup_keeps_used_retries_origins_and_changed_values(box, divvy, net)
     )
     ran = box.folder / "ran"
     until(lambda: ran.exists() and ran.read_text().split() == ["1", "2"], "the second task runs")
-    divvy.run("hold", sweep)
+    divvy.run("hold", sweep, f"{sweep}_1")
     divvy.run("change", sweep, "--param", "n=1,2,4")
     (box.folder / "go").touch()
     divvy.wait_state(sweep + 1, "pending")

@@ -136,6 +136,15 @@ def test_a_job_that_cannot_leave_is_suspended_on_its_gpu(box, server, options, j
     assert divvy.wait(waiting)["state"] == "completed"
 
 
+def test_a_job_whose_processes_the_driver_does_not_name_stays(box):
+    divvy = pausing.start(box)
+    box.machine.sim("fault", "gpu0", "host-pids")
+    training = Job(box, "training").ready()
+    assert "cannot tell" in divvy.run("pause", training.id).stderr
+    divvy.run("resume", training.id)
+    training.completes()
+
+
 def test_sigstop_keeps_the_gpu_until_a_pause(box):
     divvy = pausing.start(box)
     training = Job(box, "training").ready()

@@ -275,6 +275,7 @@ class Job:
 
     def next_event(self, dice):
         may_be_preempted = self.phase in ("program", "epilog") and not self.stopped and not self.other
+        may_be_preempted &= not any(event.startswith("preempt ") for event in self.history)  # or it would back off
         if self.history[-3:] == [event for event in self.history[-3:] if event.count(" in exited")]:
             return "go_on"  # divvyd does not wait for the driver for ever
         if dice.random() < 0.3:

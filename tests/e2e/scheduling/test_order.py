@@ -328,9 +328,10 @@ def test_a_waiting_array_is_shown_in_one_line_and_cancelled_in_parts(divvy, out)
     assert len(divvy.json("queue")["jobs"]) == 100
     divvy.run("cancel", f"{job}_7", f"{job}_[90-99]")
     assert f"{job}_[4-6,8-89%4]" in divvy.run("queue").stdout
-    assert "4 of 89 tasks had started; they are held only if" in divvy.run("hold", job).stderr
+    divvy.run("hold", job)
+    assert [divvy.show(f"{job}_{i}")["hold"] for i in (3, 4)] == [None, "user"]
     assert f"held 4 of 5 tasks; job {job}_7 has ended" in divvy.run("hold", f"{job}_[3-7]").stderr
-    assert divvy.run("release", f"{job}_[0-3]").stderr == ""
+    assert divvy.run("release", f"{job}_3").stderr == ""
     assert "released 85 of 89 tasks; no others were held" in divvy.run("release", job).stderr
     divvy.run("hold", f"{job}_4")
     divvy.kill()

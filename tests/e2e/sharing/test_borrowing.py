@@ -256,6 +256,7 @@ def test_memory_is_recalled_in_time_for_a_reserved_start(box):
     command = [gpu.divvy.client, "run", "--gpu-mem", "8G", "--time", "1h", "--", "sleep", "600"]
     box.machine.programs.append(subprocess.Popen(command, env=gpu.divvy.env, stdin=subprocess.DEVNULL))
     (leaving,) = until(lambda: gpu.divvy.json("queue", "--state", "running")["jobs"], "it runs")
+    leaving = gpu.divvy.wait_state(leaving["id"], "running")
     borrower = gpu.start(*BORROWER, "--time", "9h")
     borrower.allocate("14G")
     waiter = gpu.submit("--gpu-mem", "16G", "--time", "1h")

@@ -196,7 +196,8 @@ def train_beside_a_notebook(server, notebook, asks, load, ends_unseen=False):
     server.advance(10)
     training = f"{shlex.quote(str(PROBE))} -q --mem 5G --load {load} --seconds 6000"
     run = server.interactive(asks, f"read start; {training} & read end; kill $!")
-    until(lambda: divvy.json("queue", "--state", "running")["jobs"], "the job runs")
+    (job,) = until(lambda: divvy.json("queue", "--state", "running")["jobs"], "the job starts")[-1:]
+    divvy.wait_state(job["id"], "running")
     look(divvy)
     run.stdin.write(b"\n")
     server.await_use(2, gib=5, load=load // 2)

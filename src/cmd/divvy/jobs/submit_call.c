@@ -158,8 +158,7 @@ static int wait_for_one(const struct session *s, struct client *c, uint64_t id)
         submission_report_failure(&v);
     else
         submission_report_end(&v);
-    int status =
-        v.exit.kind == EXIT_NONE && v.state == JOB_CANCELLED ? 130 : job_exit_status(&v.exit);
+    int status = v.state == JOB_CANCELLED ? 130 : job_exit_status(&v.exit);
     job_view_done(&v);
     return status;
 }

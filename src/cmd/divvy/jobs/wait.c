@@ -284,7 +284,7 @@ static int wait_one(const struct session *s, struct client *c, struct wait_call 
         print_json(c, call, id, &v);
     if (!job_state_ended(v.state))
         return 124;
-    return v.exit.kind == EXIT_NONE && v.state == JOB_CANCELLED ? 130 : job_exit_status(&v.exit);
+    return v.state == JOB_CANCELLED ? 130 : job_exit_status(&v.exit); /* maybe of an earlier run */
 }
 
 static int wait_each(const struct session *s, struct client *c, struct wait_call *call,
