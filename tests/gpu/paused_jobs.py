@@ -1,5 +1,7 @@
 """paused_jobs.py - jobs that record each result, and are paused and resumed through Divvy."""
 
+import pathlib
+
 import harness
 from gpu_site import PATIENCE, PHYSICAL, program
 
@@ -7,6 +9,9 @@ SHARE = ("--gpu-mem", "4G", "--mem", "4G", "--cpus", "0.1")
 
 
 def start_server(site, mode="shared"):
+    if not PHYSICAL:  # or a copy, which the simulator keeps small, would have to fit into this host's RAM
+        sim = pathlib.Path(site.box.machine.env["DIVVY_SIM"])
+        (sim / "root/proc/meminfo").write_text(f"MemTotal: {128 << 20} kB\nMemAvailable: {128 << 20} kB\n")
     divvy = site.start_server(mode, "" if PHYSICAL else "node: {memory: 128G}")
 
     def proof():

@@ -17,7 +17,8 @@ LONG_PAUSE_SECONDS = 150 if PHYSICAL else 0
 
 def probe(user, name, *options, probe_options=()):
     """Returns a job that checks its GPU memory, and the file that ends it."""
-    script = 'until [ -e "$0" ]; do sleep 0.1; done | divvy-probe --pattern --until-eof "$@"'
+    hold = 'until [ -e "$0" ]; do sleep 0.1; done | divvy-probe --pattern --until-eof "$@"'
+    script = f'exec 3>"$0.pid"; {hold} & echo $! >&3; wait $!'
     job = user.submit("--name", name, *options, "--", "sh", "-c", script, name, *probe_options)
     user.divvy.wait_state(job, "running", patience=PATIENCE)
     harness.until(lambda: "ready" in user.output(job), f"{name} has its memory", PATIENCE)
@@ -111,7 +112,7 @@ def timed(function):
 def test_another_job_gets_the_whole_gpu_meanwhile(site):
     divvy, user = start_server(site, "whole"), site.first
     job, end = probe(user, "training", "--gpus", "1", probe_options=["--mem", "1G"])
-    (pid,) = site.gpu_state()["process_bytes"]
+    pid = harness.until((user.home / "training.pid").read_text, "its PID is known").strip()
 
     def resume():
         user.run("resume", job)

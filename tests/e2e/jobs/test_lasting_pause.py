@@ -37,7 +37,7 @@ def is_stopped(box):
 
 
 def running_job(box, *options):
-    job = box.divvy.submit("--gpus", 1, "--time", "1h", *options, "--", "sh", "-c", PROGRAM)
+    job = box.divvy.submit("--gpus", 1, "--time", "1h", *options, "--", "bash", "-c", PROGRAM)
     until(lambda: events(box), "it has started")
     box.divvy.wait_state(job, "running")
     return job

@@ -17,7 +17,7 @@ def test_queue_and_top_show_which_job_is_paused(divvy):
     assert "paused" in harness.on_terminal([divvy.client, "top"], divvy.env, columns=160, enough=pause_once_listed)
     table = harness.on_terminal([divvy.client, "queue"], divvy.env, columns=160)
     assert [("first" in line, "second" in line) for line in table.splitlines() if "paused" in line] == [(True, False)]
-    assert divvy.run("queue").stdout.count("paused") == 1
+    assert sum("paused" in line for line in divvy.run("queue").stdout.splitlines()) == 1
     assert f"#{jobs[0]} is paused" in harness.on_terminal([divvy.client, "why", jobs[0]], divvy.env)
     divvy.run("resume")
     assert "paused" not in harness.on_terminal([divvy.client, "queue"], divvy.env, columns=160)

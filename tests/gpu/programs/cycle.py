@@ -9,5 +9,6 @@ assert cuda.cuInit(0) == 0
 for calls in ("Lock", "Checkpoint"), ("Restore", "Unlock"):
     began = time.monotonic()
     for call in calls:
-        assert getattr(cuda, f"cuCheckpointProcess{call}")(int(sys.argv[1]), ctypes.create_string_buffer(64)) == 0
+        if code := getattr(cuda, f"cuCheckpointProcess{call}")(int(sys.argv[1]), ctypes.create_string_buffer(64)):
+            sys.exit(f"{call} failed with CUDA error {code}")
     print(time.monotonic() - began)
