@@ -10,7 +10,7 @@
 #include "core/messages/reason.h"
 
 #define FIRST_POLL_US 10'000
-#define LONGEST_POLL_US 200'000
+#define LONGEST_POLL_US 50'000
 #define NAMED_MAX 3
 
 struct progress {
