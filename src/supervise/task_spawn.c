@@ -416,7 +416,7 @@ static bool poll_setup(struct task_process *c, int wait_ms)
     if (!c->in_setup || poll(&p, 1, wait_ms) <= 0)
         return false;
     c->in_setup = false;
-    int byte = receive_byte(c->go);
+    char byte = receive_byte(c->go);
     c->lacks_script = byte == CHILD_NO_SCRIPT;
     return byte == CHILD_LATER;
 }

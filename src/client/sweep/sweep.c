@@ -89,7 +89,7 @@ void sweep_add_headline(struct text *t, const char *mark, const struct sweep *s)
     for (int word = JOB_WORDS - 1; word >= 0; word--) { /* failures first */
         if (!counts.jobs[word])
             continue;
-        text_addf(t, "%s%zu %s", separator, counts.jobs[word], job_word_name((enum job_word)word));
+        text_addf(t, "%s%zu %s", separator, counts.jobs[word], job_word_name(job_word_at(word)));
         separator = ", ";
     }
 }

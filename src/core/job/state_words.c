@@ -9,6 +9,11 @@ enum job_word job_word_of_state(enum job_state state)
     return state == JOB_PENDING ? JOB_WORD_WAITING : (enum job_word)(JOB_WORD_PAUSED + (int)state);
 }
 
+enum job_word job_word_at(int index)
+{
+    return (enum job_word)index;
+}
+
 bool job_is_between_runs(const struct job_attrs *f)
 {
     return f->has_run && (f->state == JOB_PENDING || f->state == JOB_PREPARING);

@@ -29,6 +29,8 @@ enum job_word job_word_of(const struct job_attrs *f, bool is_paused);
 bool job_is_between_runs(const struct job_attrs *f);
 /* For a job of which only the state is known. */
 enum job_word job_word_of_state(enum job_state state);
+/* For a loop over all words; `index` is below JOB_WORDS. */
+enum job_word job_word_at(int index);
 const char *job_word_name(enum job_word word);
 
 struct word_counts {

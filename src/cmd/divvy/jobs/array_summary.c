@@ -58,9 +58,9 @@ void array_summary(struct client *c, const struct sweep *s, bool names_failures,
     text_add(out, "\n");
     for (int word = JOB_WORDS - 1; word >= 0; word--) { /* failures first */
         AUTO(text) struct text indices = TEXT_INIT;
-        if (!add_indices(&indices, s, (enum job_word)word))
+        if (!add_indices(&indices, s, job_word_at(word)))
             continue;
-        table_cell(&t, job_word_name((enum job_word)word));
+        table_cell(&t, job_word_name(job_word_at(word)));
         table_cell(&t, indices.buf);
     }
     if (names_failures)
