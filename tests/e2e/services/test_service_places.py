@@ -78,7 +78,11 @@ def test_a_broken_update_is_undone_in_the_same_place(box, qos, size):
     job = train(box.divvy, "--gpu-mem", "10G")
     chat.set("crash")
     box.divvy.run("service", "apply", "--gap", chat.write(gpu_mem=size, qos=qos, env={"TYPO": "1"}))
-    chat.wait(lambda view: [r["state"] for r in view["replicas"]] == ["backoff"], "the new version fails")
+
+    def new_version_fails(view):  # If the old one crashes after the update has begun, it is also tried again.
+        return {r["state"] for r in view["replicas"]} == {"backoff"} and 2 in [r["version"] for r in view["replicas"]]
+
+    chat.wait(new_version_fails, "the new version fails")
     chat.clear("crash")
     chat.run("undo", "--gap")
     chat.wait_ready(1)
