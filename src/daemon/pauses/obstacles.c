@@ -43,7 +43,8 @@ enum pause_obstacle obstacle_of(const struct job *j)
     const struct pause_record *p = j->attempt->pause;
     if (p->refusal)
         return p->refusal;
-    if (j->pause_keeps_gpu && !job_is_paused_for_other(j) && !job_may_be_off_gpu(j))
+    bool has_only_signal = j->pause_keeps_gpu && !job_is_paused_for_other(j);
+    if (has_only_signal && !job_may_be_off_gpu(j))
         return PAUSE_SIGNAL;
     return pauses_find_obstacle(j);
 }
@@ -54,7 +55,9 @@ bool wants_off_gpu(const struct job *j)
     const struct pause_record *p = j->attempt->pause;
     if (j->state != JOB_RUNNING || p->refusal)
         return false;
-    if (p->state.out && (!p->away || job_is_paused_for_other(j)))
+    bool is_on_its_way_back = p->away && !job_is_paused_for_other(j);
+    if (p->state.out && !is_on_its_way_back)
         return true;
-    return (j->paused_by_owner || job_is_paused_for_other(j)) && obstacle_of(j) == PAUSE_POSSIBLE;
+    bool is_wanted = j->paused_by_owner || job_is_paused_for_other(j);
+    return is_wanted && obstacle_of(j) == PAUSE_POSSIBLE;
 }

@@ -29,7 +29,10 @@ struct pause {
 
 /* Carries out a new request in the job directory, once the tasks run. */
 void pause_obey(struct attempt *a);
-/* Repeats what has failed for now, and keeps a job off its GPU suspended. Returns true if it needs another call in a second. */
+/*
+ * Repeats what has failed for now, and keeps a job off its GPU suspended. Returns true if it needs
+ * another call in a second.
+ */
 bool pause_tick(struct attempt *a);
 
 /* True if the job's GPU memory is not on its GPU, so that its program cannot run. */
