@@ -116,7 +116,7 @@ def test_several_processes_leave_together(box):
 
 
 STAYING = {
-    "managed memory": ({}, (), {"probe": ["--managed"]}, "as for managed"),
+    "managed memory": ({}, (), {"mem": "2M", "probe": ["--managed"]}, "as for managed"),
     "an old driver": ({"driver": "570.86.15"}, (), {}, "driver 580"),
     "two GPUs": ({"gpus": "rtx4090:2"}, ("--gpus", 2), {}, "several GPUs"),
     "a slice": ({"gpus": "a100-40gb", "mode": "auto"}, ("--slice", "7g.40gb"), {}, "MIG slice"),
