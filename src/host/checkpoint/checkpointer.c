@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -54,6 +55,8 @@ static _Noreturn void run_child(const struct checkpointer *c)
     (void)dup2(c->child.fd, STDOUT_FILENO);
     fds_close(STDERR_FILENO + 1, INT_MAX);
     if (!c->prepare || c->prepare(c->arg, &e) == 0) {
+        /* Without a cgroup, it is suspended with the job, and would not see its socket close. */
+        (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* cannot fail */
         (void)execve(argv[0], argv, environment_of(c));
         (void)err_sys(&e, "cannot run %s", argv[0]);
     }
